@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use client::cache::Config;
 use client::{Cache, Decode, ObjectKey};
-use kube::api::Patch;
 use kube::core::Request;
 use kube::{Api, Resource};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
+
+use crate::edge::writes::Write;
 
 /// Starts a cache that notifies `wake` of every change.
 pub fn watch<K>(
@@ -43,22 +44,14 @@ pub async fn ensure(client: &kube::Client, path: &str, object: &Value) -> kube::
 
 /// Merges a patch through the subresource `status`, unless the object has changed meanwhile. False if it has to be
 /// tried again.
-pub async fn patch_status<K>(client: &kube::Client, object: &K, mut patch: Value) -> bool
+pub async fn patch_status<K>(client: &kube::Client, object: &K, patch: Value) -> bool
 where
     K: Resource<DynamicType = ()>,
 {
-    patch["metadata"]["resourceVersion"] = json!(object.meta().resource_version);
-    let (key, patch) = (ObjectKey::of(object), Patch::Merge(patch));
-    let request = Request::new(K::url_path(&(), object.meta().namespace.as_deref()));
-    let written = match request.patch_subresource("status", &key.name, &Default::default(), &patch)
-    {
-        Ok(request) => client.request_text(request).await,
-        Err(error) => Err(kube::Error::BuildRequest(error)),
-    };
-    match &written {
-        Ok(_) => {}
-        Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => {} // The cache lags.
-        Err(error) => tracing::warn!(%error, "cannot write the status of {} {key}", K::kind(&())),
+    let written = Write::status(object, &(), patch).send(client).await;
+    if let Err(Some(error)) = &written {
+        let key = ObjectKey::of(object);
+        tracing::warn!(%error, "cannot write the status of {} {key}", K::kind(&()));
     }
     written.is_ok()
 }
@@ -88,6 +81,10 @@ pub fn name(object: &impl Resource) -> &str {
 
 pub fn label<'a>(object: &'a impl Resource, name: &str) -> Option<&'a str> {
     object.meta().labels.as_ref()?.get(name).map(String::as_str)
+}
+
+pub fn annotation<'a>(object: &'a impl Resource, name: &str) -> Option<&'a str> {
+    object.meta().annotations.as_ref()?.get(name).map(String::as_str)
 }
 
 pub fn namespace(object: &impl Resource) -> &str {

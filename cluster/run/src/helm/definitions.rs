@@ -6,14 +6,13 @@ use objects::fields::text;
 use serde_json::{Value, json};
 use settings::manifests::Manifest;
 
-use crate::manifests::{client_of, until_served};
+use crate::manifests::{DEFINITIONS, client_of, until_served};
 
 pub const GROUP: &str = "helm.cattle.io";
 /// Annotation of the definitions. Without it they are those of a controller that the user runs.
 pub(super) const MARK: &str = "coracle.io/built-in-controller";
 pub(super) const CHARTS: (&str, &str) = ("HelmChart", "helmcharts");
 pub(super) const CONFIGS: (&str, &str) = ("HelmChartConfig", "helmchartconfigs");
-const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /// Creates the definitions if manifests need them and do not bring their own. A failure shows when these are applied.
 pub async fn define_for(connector: &Connector, all: &[Manifest]) {
@@ -32,9 +31,9 @@ pub async fn define_for(connector: &Connector, all: &[Manifest]) {
 pub(super) async fn define(client: &kube::Client, takes_over: bool) -> anyhow::Result<()> {
     for names in [CONFIGS, CHARTS] {
         let name = format!("{}.{GROUP}", names.1);
-        let path = format!("{PATH}/{name}");
+        let path = format!("{DEFINITIONS}/{name}");
         let written = match rest::optional::<Value>(client, &path).await? {
-            None => rest::create::<Value>(client, PATH, &definition(names)).await,
+            None => rest::create::<Value>(client, DEFINITIONS, &definition(names)).await,
             Some(found) if takes_over && found["metadata"]["annotations"][MARK].is_null() => {
                 let mark = json!({"metadata": {"annotations": {MARK: "true"}}});
                 rest::patch(client, &path, PatchKind::Merge, &mark).await

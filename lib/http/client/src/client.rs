@@ -38,14 +38,10 @@ pub struct Client<B = Full<Bytes>> {
 
 impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> Client<B> {
     pub fn new(connector: Connector) -> Self {
-        Self::with_pool(connector, IDLE_TIMEOUT, MAX_IDLE_PER_SERVER)
-    }
-
-    pub fn with_pool(connector: Connector, idle_timeout: Duration, max_idle: usize) -> Self {
         let pool = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(idle_timeout)
-            .pool_max_idle_per_host(max_idle)
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .pool_max_idle_per_host(MAX_IDLE_PER_SERVER)
             .build(connector.clone());
         Self { pool, connector }
     }

@@ -109,8 +109,7 @@ impl Keys {
 
     pub fn read(&mut self, secret: Option<&Secret>) -> Result<Key, &'static str> {
         let secret = secret.ok_or("is missing, or not of the type kubernetes.io/tls")?;
-        let [chain, key] = halves(secret);
-        self.parsed.get(checksum([chain, key]), || parse(chain, key))
+        self.parsed.get(checksum(halves(secret)), || of_secret(secret))
     }
 
     /// `pem` is a value of the `object`.
@@ -201,6 +200,11 @@ pub fn names(key: &Key) -> Vec<String> {
         names.extend(certs::common_name(leaf));
     }
     names.iter().map(|name| name.to_ascii_lowercase()).collect()
+}
+
+pub fn of_secret(secret: &Secret) -> Result<Key, &'static str> {
+    let [chain, key] = halves(secret);
+    parse(chain, key)
 }
 
 fn halves(secret: &Secret) -> [&[u8]; 2] {

@@ -41,7 +41,7 @@ impl Write {
     }
 
     /// The error is `None` if the object has changed or is gone, which the next pass knows.
-    async fn send(&self, client: &kube::Client) -> Result<(), Option<String>> {
+    pub async fn send(&self, client: &kube::Client) -> Result<(), Option<String>> {
         let form = if self.method == Method::PATCH { "merge-patch+json" } else { "json" };
         let request = http::Request::builder().method(&self.method).uri(&self.path);
         let request = request.header(CONTENT_TYPE, format!("application/{form}"));
@@ -59,7 +59,7 @@ impl Write {
 
 fn path<K: Resource>(object: &K, kind: &K::DynamicType) -> String {
     let list = K::url_path(kind, object.meta().namespace.as_deref());
-    format!("{list}/{}", object.meta().name.as_deref().unwrap_or_default())
+    format!("{list}/{}", crate::objects::name(object))
 }
 
 /// Sends the writes of the latest pass, and has `wake` start another one after a failure. Never returns while

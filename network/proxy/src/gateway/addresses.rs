@@ -11,10 +11,11 @@ use super::conditions::{Condition, Flaw, flaw, settle};
 use super::front::Front;
 use super::placement::Placement;
 use super::publish::Publisher;
-use super::service::{NODE_ADDRESS, annotation};
+use super::service::NODE_ADDRESS;
 use super::views::{Address, Gateway, GatewayStatus};
 use crate::edge::writes::Write;
 use crate::objects::addresses;
+use crate::objects::annotation;
 use crate::views::{EndpointSlice, Service};
 
 /// The API's limit.

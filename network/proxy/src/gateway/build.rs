@@ -14,7 +14,7 @@ use super::attachment::Attacher;
 use super::caches::{Kind, Objects};
 use super::conditions::{Condition, flaw, settle};
 use super::features::FEATURES;
-use super::front::{Assembly, Front, set_status};
+use super::front::{Assembly, Front, orphan_status, set_status};
 use super::placement::{Placer, PortBudget};
 use super::policies::Policies;
 use super::ports::Port;
@@ -120,8 +120,7 @@ pub fn build(
                 json!({"status": {"parents": parents}}),
             ));
         }
-        let is_sound = |it: &Condition| it.is_true() != (&*it.type_ == "PartiallyInvalid");
-        if !parents.iter().flat_map(|parent| &parent.conditions).all(is_sound) {
+        if parents.iter().flat_map(|parent| &parent.conditions).any(Condition::is_fault_of_route) {
             report.flawed.push((*kind, route.clone(), parents));
         }
     }
@@ -157,7 +156,10 @@ fn assemble<'a>(context: &mut Context<'a, '_>, writes: &mut Vec<Write>) -> Attac
         let parent = parents.get(&(Kind::Gateway, reference.key(home)));
         let is_gateway =
             reference.kind_in(GROUP, Kind::Gateway.name()) == Some(Kind::Gateway.name());
-        let Some(&(at, _)) = parent.filter(|_| is_gateway) else { continue };
+        let Some(&(at, _)) = parent.filter(|_| is_gateway) else {
+            writes.extend(orphan_status(set).and_then(|status| context.set_write(set, &status)));
+            continue;
+        };
         let assembly = &mut assemblies[at];
         let allowed = &assembly.gateway.spec.allowed_listeners.namespaces;
         let is_allowed = context.allows(allowed, "None", (namespace(&**assembly.gateway), home));

@@ -75,6 +75,10 @@ impl Condition {
     pub fn is_true(&self) -> bool {
         &*self.status == "True"
     }
+
+    pub fn is_fault_of_route(&self) -> bool {
+        self.is_true() == (&*self.type_ == "PartiallyInvalid")
+    }
 }
 
 /// The conditions to store. Each keeps its time while its status stays, and so do those that others have added,

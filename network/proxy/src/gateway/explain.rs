@@ -8,7 +8,7 @@ use super::GROUP;
 use super::caches::{Kind, Objects};
 use super::conditions::Condition;
 use super::filters::Filter;
-use super::front::Front;
+use super::front::{Front, own_door};
 use super::hosts::{self, covers};
 use super::ports::{Hit, Listener, Mode};
 use super::rules::Rule;
@@ -20,10 +20,6 @@ use crate::edge::host::wildcard;
 use crate::edge::visit::Door;
 use crate::edge::{Config, inputs, keys};
 use crate::objects::{addresses, namespace};
-
-fn own_door(front: &Front, port: u16) -> Door {
-    Door::Own(front.gateway.metadata.uid.as_deref().unwrap_or_default().into(), port)
-}
 
 /// The port that a listener would name for the request.
 fn listed_port(inquiry: &Inquiry<'_>, door: Option<&Door>) -> u16 {
@@ -41,7 +37,7 @@ pub fn door_at_address(
             all.any(|own| Some(own) == *address)
         })
     };
-    built.report.fronts.iter().find(is_at_address).map(|front| own_door(front, *port))
+    built.report.fronts.iter().find(is_at_address).map(|front| own_door(&front.gateway, *port))
 }
 
 /// A name that leads to no port of the node may lead to a load balancer.
@@ -56,7 +52,7 @@ pub fn door_behind_name(
             .is_some_and(|it| !it.status.published().is_empty())
     };
     let mut doors =
-        built.report.fronts.iter().filter(is_balanced).map(|front| own_door(front, *port));
+        built.report.fronts.iter().filter(is_balanced).map(|front| own_door(&front.gateway, *port));
     let has_host = |door: &Door| {
         built.table.ports.get(door).is_some_and(|it| it.listener(&asked.host.name).is_some())
     };
@@ -69,7 +65,7 @@ pub fn other_ways(inquiry: &Inquiry<'_>, taken: Option<&Door>) -> Vec<Way> {
     let listener_at = |door: &Door| built.table.ports.get(door)?.listener(&inquiry.asked.host.name);
     let holder = taken.and_then(listener_at).map(|listener| &listener.gateway);
     let way_through = |front: &Front| {
-        let door = own_door(front, port);
+        let door = own_door(&front.gateway, port);
         Some(way(inquiry, &door, listener_at(&door).filter(|it| Some(&it.gateway) != holder)?))
     };
     built.report.fronts.iter().filter_map(way_through).filter(|way| way.works).collect()
@@ -246,13 +242,12 @@ fn lacks_name(
     gateway: &Gateway,
     listener: &views::Listener,
 ) -> bool {
-    let mut reader = keys::Keys::default();
     let secrets = listener
         .tls
         .certificate_refs
         .iter()
         .map(|it| objects.secrets.get(&it.key(namespace(gateway))));
-    let all = Vec::from_iter(secrets.filter_map(|secret| reader.read(secret.as_deref()).ok()));
+    let all = Vec::from_iter(secrets.flatten().filter_map(|secret| keys::of_secret(&secret).ok()));
     let (host, wider) = (&asked.host.name, wildcard(&asked.host.name));
     !all.is_empty()
         && !all
@@ -271,10 +266,7 @@ fn faults_of_routes(Inquiry { asked, built, .. }: &Inquiry<'_>, objects: &Object
         built.report.flawed.iter().filter(|(_, route, _)| is_for_host(route))
     {
         for parent in parents {
-            let failed = parent
-                .conditions
-                .iter()
-                .filter(|it| it.is_true() == (&*it.type_ == "PartiallyInvalid"));
+            let failed = parent.conditions.iter().filter(|it| it.is_fault_of_route());
             let at = &parent.parent_ref.name;
             faults.extend(failed.map(|it| {
                 format!("{} at {at}: {}: {}", named(kind, route), it.reason, it.message)

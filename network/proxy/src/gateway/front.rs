@@ -16,10 +16,13 @@ use super::listeners::Draft;
 use super::placement::Placement;
 use super::ports::Family;
 use super::views::{Class, Gateway, GatewayStatus, List, ListenerStatus};
+use crate::edge::visit::Door;
 use crate::model::digest;
 use crate::objects::{name, namespace};
 
 pub const SERVICE_ENDING: &str = "-coracle";
+/// The message of a ListenerSet that works. Nothing else in its status names the controller.
+const SERVED: &str = "served by Coracle";
 
 /// A Gateway or a ListenerSet.
 pub struct Owner<'a> {
@@ -211,9 +214,17 @@ fn conflict(port: u16, [of_protocols, of_hosts]: [bool; 2]) -> Option<Flaw> {
 
 /// The status of a ListenerSet, without its listeners.
 pub fn set_status(set: &Gateway, flaw: Option<&Flaw>) -> GatewayStatus {
-    let wanted = ["Accepted", "Programmed"].map(|name| Condition::unless(name, flaw));
+    let wanted =
+        ["Accepted", "Programmed"].map(|name| Condition::unless(name, flaw).noting(Some(SERVED)));
     let conditions = settle(wanted, &set.status.conditions, set.metadata.generation);
     GatewayStatus { conditions, ..GatewayStatus::default() }
+}
+
+/// The status of a ListenerSet that we served, and whose parent is gone or no longer ours.
+pub fn orphan_status(set: &Gateway) -> Option<GatewayStatus> {
+    let lack = flaw("Pending", "its Gateway does not exist, or waits for another controller");
+    let was_served = set.status.conditions.iter().any(|it| &*it.message == SERVED);
+    was_served.then(|| set_status(set, Some(&lack)))
 }
 
 fn wishes(gateway: &Gateway) -> Result<Vec<IpAddr>, Flaw> {
@@ -235,6 +246,11 @@ impl Front {
     pub fn service_key(&self) -> ObjectKey {
         service_key(&self.gateway)
     }
+}
+
+/// The socket behind a port of the Gateway's Service.
+pub fn own_door(gateway: &Gateway, port: u16) -> Door {
+    Door::Own(gateway.metadata.uid.as_deref().unwrap_or_default().into(), port)
 }
 
 /// `NAME-coracle`, or a name with a digest where that is not one for a Service.

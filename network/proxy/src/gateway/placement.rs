@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::conditions::{Flaw, flaw};
-use super::front::Assembly;
+use super::front::{Assembly, own_door};
 use super::hosts::covering;
 use super::ports::{Family, Listener, Port};
 use crate::edge::Config;
@@ -94,7 +94,6 @@ impl Placer {
         let mut placement = Placement { ports: assembly.ports(), ..Placement::default() };
         // One that asks for other addresses may mean to stay off the node's.
         let wants_node = assembly.wishes.is_empty() || assembly.wishes.iter().any(is_of_server);
-        let uid: Arc<str> = assembly.gateway.metadata.uid.as_deref().unwrap_or_default().into();
         let mut won = Vec::new();
         for draft in
             assembly.owners.into_iter().flat_map(|it| it.listeners).filter(|it| it.has_place())
@@ -104,7 +103,7 @@ impl Placer {
                 continue;
             };
             let listener = Arc::new(draft.served);
-            self.add(Door::Own(uid.clone(), number), family, host, &listener);
+            self.add(own_door(assembly.gateway, number), family, host, &listener);
             let Some(port) = config.node_port(number).filter(|_| wants_node) else { continue };
             let door = Door::Node(port.usual);
             if self.is_free(config, &door, family, host) {

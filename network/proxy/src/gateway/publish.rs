@@ -9,10 +9,11 @@ use std::sync::Arc;
 use super::build::is_ours;
 use super::caches::Objects;
 use super::front::{Front, service_key};
-use super::service::{SERVER_ADDRESS, annotation, belongs_to, is_our_slice, server_of};
+use super::service::{SERVER_ADDRESS, belongs_to, is_our_slice, server_of};
 use crate::edge::Config;
 use crate::edge::visit::Door;
 use crate::edge::writes::Write;
+use crate::objects::annotation;
 use crate::sources::Sources;
 use crate::views::EndpointSlice;
 

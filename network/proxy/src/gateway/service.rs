@@ -11,14 +11,13 @@ use serde_json::{Value, json};
 
 use super::GROUP;
 use super::caches::Kind;
-use super::front::{Front, SERVICE_ENDING};
+use super::front::{Front, SERVICE_ENDING, own_door};
 use super::publish::Publisher;
 use super::views::Gateway;
 use crate::edge::Config;
-use crate::edge::visit::Door;
 use crate::edge::writes::Write;
 use crate::model::digest;
-use crate::objects::{label, name, namespace};
+use crate::objects::{annotation, label, name, namespace};
 use crate::sources::{SERVICE_NAME, Sources};
 use crate::views::{EndpointSlice, Service};
 
@@ -30,10 +29,6 @@ pub const NODE_ADDRESS: &str = "coracle.io/node-address";
 /// Annotation of a Service with the labels, annotations and address that it has from its Gateway, so that those
 /// of others stay.
 const INHERITED: &str = "coracle.io/from-gateway";
-
-pub fn annotation<'a>(object: &'a impl Resource, key: &str) -> Option<&'a str> {
-    object.meta().annotations.as_ref()?.get(key).map(String::as_str)
-}
 
 /// True for the Service of a Gateway, also if somebody has removed its owner.
 pub fn leads_to_gateway(sources: &Sources, service: &Service) -> bool {
@@ -140,9 +135,8 @@ impl Publisher<'_> {
         all: &[Arc<EndpointSlice>],
     ) -> Option<Write> {
         let Config { node, address, server_address, bridge_address, .. } = self.config;
-        let uid: Arc<str> = front.gateway.metadata.uid.as_deref()?.into();
         let socket = |port: &u16| {
-            Some((port_name(*port), i32::from((self.port_of)(&Door::Own(uid.clone(), *port))?)))
+            Some((port_name(*port), i32::from((self.port_of)(&own_door(&front.gateway, *port))?)))
         };
         let ports = Vec::from_iter(front.placement.ports.iter().filter_map(socket));
         let own = format!("{}-{}", name(service), digest(node).to_ascii_lowercase());

@@ -91,9 +91,9 @@ pub fn name(family: Family) -> &'static str {
     family.either("IPv4", "IPv6")
 }
 
+/// A blank one counts as missing.
 fn annotation<'a>(service: &'a Service, name: &str) -> Option<&'a str> {
-    let value = service.metadata.annotations.as_ref()?.get(name)?.trim();
-    (!value.is_empty()).then_some(value)
+    crate::objects::annotation(service, name).map(str::trim).filter(|value| !value.is_empty())
 }
 
 /// At most one for each family.
