@@ -19,6 +19,7 @@ use settings::manifests::Manifest;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::Reporter;
+use crate::api_errors::readable;
 use crate::endpoint::Fault;
 use crate::manifests::{DEFINITIONS, until_served};
 use crate::supervisor::Stage;
@@ -83,7 +84,7 @@ impl GatewayApi {
         let fault = outcome
             .as_ref()
             .err()
-            .map(|error| Fault::new("--gateway", "NoGatewayDefinitions", &format!("{error:#}")));
+            .map(|error| Fault::new("--gateway", "NoGatewayDefinitions", &readable(error)));
         reporter.report(PART, fault.into_iter());
         outcome.is_ok()
     }
