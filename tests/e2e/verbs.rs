@@ -27,6 +27,10 @@ fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
 
     let _taken = TcpListener::bind("0.0.0.0:7000").expect("the network is this test's");
     shell.refuses("coracle cluster set coracle -- --nodes none", "--nodes");
+    shell.refuses(
+        "coracle cluster set coracle -- --gateway-port 9000",
+        "add --gateway, or remove what needs it: --gateway-port",
+    );
     shell.refuses("coracle cluster set coracle -- --secure-port 7000", "runs again");
     assert_eq!(shell.ok("coracle cluster set coracle --unset nodes"), "--runtime=hollow");
     eventually("the end of the former nodes", || {

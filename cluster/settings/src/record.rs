@@ -108,7 +108,7 @@ impl Record {
 
     /// The role's struct. Variables and defaults give what is open.
     pub fn settings<T: OfRole>(&self) -> Result<T, Usage> {
-        Ok(T::from_arg_matches(&T::ROLE.command().try_get_matches_from(self.values.words())?)?)
+        Ok(T::from_arg_matches(&self.values.matches(T::ROLE.command())?)?)
     }
 
     /// The checks of a start that need no data directory.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::builder::Resettable;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command};
 use serde::{Deserialize, Serialize};
@@ -167,7 +167,37 @@ impl Values {
         let command = T::augment_args(Command::new("coracle").no_binary_name(true));
         let mut own = self.clone();
         own.0.retain(|name, _| command.get_arguments().any(|flag| flag.get_long() == Some(name)));
-        T::from_arg_matches(&command.try_get_matches_from(own.words())?)
+        T::from_arg_matches(&own.matches(command)?)
+    }
+
+    /// An error about a missing flag also names those that need it, which may come from a file or an earlier day.
+    pub(crate) fn matches(&self, mut command: Command) -> Result<ArgMatches, clap::Error> {
+        let mut parse = |values: &Self| command.try_get_matches_from_mut(values.words());
+        parse(self).map_err(|error| {
+            let missing = missing_flags(&error);
+            let mut lacks_any = |values: Self| {
+                parse(&values)
+                    .is_err_and(|own| missing_flags(&own).iter().any(|it| missing.contains(it)))
+            };
+            if lacks_any(Self::default()) {
+                return error;
+            }
+            let alone = |name: &String| Self([(name.clone(), self.0[name].clone())].into());
+            let needy = self.0.keys().filter(|name| lacks_any(alone(name)));
+            let needy = Vec::from_iter(needy.map(|name| format!("--{name}"))).join(", ");
+            if needy.is_empty() {
+                return error;
+            }
+            let message = format!("add {}, or remove what needs it: {needy}\n", missing.join(", "));
+            clap::Error::raw(ErrorKind::MissingRequiredArgument, message)
+        })
+    }
+}
+
+fn missing_flags(error: &clap::Error) -> &[String] {
+    match (error.kind(), error.get(ContextKind::InvalidArg)) {
+        (ErrorKind::MissingRequiredArgument, Some(ContextValue::Strings(flags))) => flags,
+        _ => &[],
     }
 }
 
