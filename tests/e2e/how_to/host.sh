@@ -69,16 +69,21 @@ certificate() {
         -addext "subjectAltName=DNS:$2" -keyout "$1.key" -out "$1.crt"
 }
 
-# Serves nginx:1.27 at mirror.example:5000, under a certificate that the host trusts.
-mirror() {
-    image nginx:1.27
+# Starts the script $1 with the arguments $3, under a certificate for the names $2 that the host trusts.
+trusted_server() {
     certificate root root
-    openssl req -new -key root.key -subj /CN=mirror -addext subjectAltName=DNS:mirror.example |
-        openssl x509 -req -CA root.crt -CAkey root.key -copy_extensions copyall -out mirror.crt
+    openssl req -new -key root.key -subj "/CN=$1" -addext "subjectAltName=$2" |
+        openssl x509 -req -CA root.crt -CAkey root.key -copy_extensions copyall -out "$1.crt"
     export SSL_CERT_FILE=$HOME/root.crt
-    start listening "python3 '$REPOSITORY/tests/e2e/how_to/mirror.py' image mirror.crt root.key"
+    start listening "python3 '$REPOSITORY/tests/e2e/how_to/$1.py' $3 $1.crt root.key"
     # It outlives `stop`.
     servers=("${servers[@]:1}")
+}
+
+# Serves nginx:1.27 at mirror.example:5000.
+mirror() {
+    image nginx:1.27
+    trusted_server mirror DNS:mirror.example image
 }
 
 # The reader's operator: a controller that creates a Secret, and a suite that waits for it.

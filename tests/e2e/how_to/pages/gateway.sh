@@ -1,4 +1,7 @@
-replace ' --gateway ' " --gateway --gateway-definitions $REPOSITORY/tests/e2e/gateway/definitions.yaml --ingress --gateway-port 81 "
+needs python3
+release=https://github.com/kubernetes-sigs/gateway-api/releases/download/v1.6.3/standard-install.yaml
+trusted_server release DNS:github.com,DNS:assets.example "$release '$REPOSITORY/tests/e2e/gateway/definitions.yaml'"
+replace 'coracle up' 'HTTPS_PROXY=http://127.0.0.1:3128 coracle up --ingress --gateway-port 81'
 expect curl 'hello from app-'
 run 'up -d'
 certificate app app.localhost
