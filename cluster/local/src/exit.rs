@@ -14,7 +14,7 @@ pub fn usage() -> ExitCode {
 /// Prints an error with its causes and turns it into an exit code.
 pub fn of_result(result: anyhow::Result<()>) -> ExitCode {
     let Err(error) = result else { return ExitCode::SUCCESS };
-    eprintln!("error: {}", crate::output::error_text(&error));
+    eprintln!("error: {}", crate::output::error_text(&client::readable(&*error)));
     if error.is::<Usage>() { usage() } else { ExitCode::FAILURE }
 }
 

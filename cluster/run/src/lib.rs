@@ -9,8 +9,6 @@
 #![cfg_attr(not(feature = "node"), allow(dead_code))]
 
 pub mod api;
-#[cfg(feature = "node")]
-mod api_errors;
 pub mod assembly;
 #[cfg(feature = "node")]
 pub mod bootstrap_token;

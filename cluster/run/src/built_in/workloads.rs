@@ -117,7 +117,11 @@ impl Keeper {
                 Err(error) => {
                     let cause = Some(error.to_string());
                     if !matches!(rest::code(&error), Some(404 | 409)) && cause != told {
-                        tracing::warn!(%error, "cannot write the {} {name}", self.workload.kind);
+                        tracing::warn!(
+                            error = client::readable(&error),
+                            "cannot write the {} {name}",
+                            self.workload.kind
+                        );
                     }
                     told = cause;
                     Some(Instant::now() + backoff.next(rand::random()))

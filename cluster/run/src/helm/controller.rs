@@ -16,7 +16,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::definitions::{CHARTS, CONFIGS, GROUP, MARK, define};
 use super::plan::references;
 use super::release::Release;
-use crate::api_errors::readable;
 use crate::endpoint::Fault;
 use crate::manifests::client_of;
 use crate::supervisor::Stage;
@@ -55,7 +54,7 @@ impl Controller {
             let fault = Fault::new(
                 "--helm-charts",
                 "NotDefined",
-                &format!("{}; the next start tries again", readable(&error)),
+                &format!("{}; the next start tries again", client::readable(&*error)),
             );
             self.reporter.report(PART, [fault].into_iter());
         }
@@ -127,7 +126,9 @@ impl Controller {
                     names_secrets.then_some(SECRETS_INTERVAL)
                 }
                 Err(error) => {
-                    failures.send_modify(|all| drop(all.insert(key.clone(), readable(&error))));
+                    failures.send_modify(|all| {
+                        drop(all.insert(key.clone(), client::readable(&*error)))
+                    });
                     Some(backoff.next(rand::random()))
                 }
             };

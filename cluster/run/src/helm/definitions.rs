@@ -23,7 +23,7 @@ pub async fn define_for(connector: &Connector, all: &[Manifest]) {
         && !is_brought
         && let Err(error) = define(&client_of(connector), false).await
     {
-        tracing::warn!("cannot define HelmCharts: {error:#}");
+        tracing::warn!("cannot define HelmCharts: {}", client::readable(&*error));
     }
 }
 

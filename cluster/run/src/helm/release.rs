@@ -10,7 +10,6 @@ use tokio::sync::Semaphore;
 
 use super::plan::{self, Plan, Referenced};
 use super::{Controller, FINALIZER, GROUP, INSTALLED, adopted, host, job};
-use crate::api_errors::readable;
 use crate::manifests::client_of;
 
 /// Time beyond a chart's timeout, for downloads.
@@ -189,7 +188,7 @@ impl<'a> Release<'a> {
     async fn report(&self, error: Option<&anyhow::Error>) {
         let conditions = match error {
             Some(error) => {
-                json!([{"type": "Failed", "status": "True", "reason": "HelmFailed", "message": readable(error)}])
+                json!([{"type": "Failed", "status": "True", "reason": "HelmFailed", "message": client::readable(error.as_ref())}])
             }
             None => json!([{"type": "Failed", "status": "False"}]),
         };

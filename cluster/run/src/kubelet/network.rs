@@ -34,7 +34,7 @@ pub async fn ranges(
     let mut ranges = AssignedRanges::default();
     let reason = match timeout(RANGE_TIMEOUT, ask(client, name, taints, kept, &mut ranges)).await {
         Ok(Ok(())) => return ranges,
-        Ok(Err(error)) => error.to_string(),
+        Ok(Err(error)) => client::readable(&error),
         Err(_) => "is the controller manager allocating node CIDRs?".to_owned(),
     };
     let instead =

@@ -20,7 +20,9 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 pub(super) async fn publish(stage: &Stage, admin: kube::Client, port: Option<u16>) {
     match tokio::time::timeout(FIRST_TIMEOUT, reconcile(&admin, port)).await {
         Ok(Ok(())) => return,
-        Ok(Err(error)) => tracing::warn!("kube-public/{NAME} has to wait: {error}"),
+        Ok(Err(error)) => {
+            tracing::warn!("kube-public/{NAME} has to wait: {}", client::readable(&error))
+        }
         Err(_) => tracing::debug!("kube-public/{NAME} is not written yet"),
     }
     stage.job(NAME, (admin, port), |(admin, port), stop| {

@@ -152,7 +152,7 @@ impl Watched {
                 }
                 Ok(()) if self.kind == Kind::Job => return self.row.finished(),
                 Ok(()) => "ended without being asked to".to_owned(),
-                Err(error) => format!("{error:#}"),
+                Err(error) => client::readable(&*error),
             };
             self.row.down(&cause);
             if self.stop.is_cancelled() {

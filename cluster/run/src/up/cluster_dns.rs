@@ -60,7 +60,7 @@ async fn present(cluster: &ControlPlane) -> Option<ClusterDns> {
     let reason = match timeout(REQUEST_TIMEOUT, dns_service::get(&cluster.admin())).await {
         Ok(Ok(service)) => return dns_service::settings(&service),
         Ok(Err(kube::Error::Api(status))) if status.code == 404 => return None,
-        Ok(Err(error)) => error.to_string(),
+        Ok(Err(error)) => client::readable(&error),
         Err(elapsed) => elapsed.to_string(),
     };
     tracing::warn!(

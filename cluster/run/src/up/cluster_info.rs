@@ -47,7 +47,8 @@ impl Publisher {
             self.ready.cancelled().await;
             if let Err(error) = self.write(&server).await {
                 tracing::warn!(
-                    "cannot write kube-public/{NAME}; the next start tries again: {error:#}"
+                    "cannot write kube-public/{NAME}; the next start tries again: {}",
+                    client::readable(&*error)
                 );
             }
         };

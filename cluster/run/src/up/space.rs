@@ -46,7 +46,9 @@ where
     F: Future<Output = anyhow::Result<()>> + Send + 'static,
 {
     match write(with.clone()).await {
-        Err(error) if lacks_space(&error) => tracing::warn!("{name} waits for space: {error:#}"),
+        Err(error) if lacks_space(&error) => {
+            tracing::warn!("{name} waits for space: {}", client::readable(&*error))
+        }
         outcome => return outcome,
     }
     stage.job(name, with, move |with, stop| {
@@ -57,7 +59,7 @@ where
                 match write(with.clone()).await {
                     Ok(()) => return,
                     Err(error) if lacks_space(&error) => {}
-                    Err(error) => tracing::warn!("{error:#}"),
+                    Err(error) => tracing::warn!("{}", client::readable(&*error)),
                 }
             }
         })

@@ -52,7 +52,7 @@ impl Write {
                 tracing::debug!(status.message, "cannot write {}", self.path);
                 Err(None)
             }
-            Err(error) => Err(Some(error.to_string())),
+            Err(error) => Err(Some(client::readable(&error))),
         }
     }
 }

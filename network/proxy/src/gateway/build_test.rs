@@ -497,17 +497,21 @@ fn a_listener_set_says_when_its_gateway_is_gone_unless_it_is_anothers() {
     let mut world = World::of(&[]);
     world.add(WEB)["spec"]["allowedListeners"] = json!({"namespaces": {"from": "All"}});
     world.add("ListenerSet ns/ours {parentRef: {name: web}, listeners: [{name: a, port: 81, protocol: HTTP}]}");
+    world.add("ListenerSet ns/flawed {parentRef: {name: web}, listeners: [{name: a, port: 82, protocol: SCTP}]}");
     let foreign =
         json!({"conditions": [{"type": "Accepted", "status": "True", "reason": "Accepted"}]});
     world.add("ListenerSet ns/theirs {parentRef: {name: other}}")["status"] = foreign.clone();
     world.settle("one");
     assert_eq!(flaws(&world.get("ListenerSet", "ours")["status"]), "");
+    assert!(flaws(&world.get("ListenerSet", "flawed")["status"]).contains("ListenersNotValid"));
 
     world.0.retain(|it| it["kind"] != "Gateway");
     world.settle("one");
-    let status = &world.get("ListenerSet", "ours")["status"];
-    assert_eq!(flaws(status), "Accepted=Pending Programmed=Pending");
-    assert_eq!(status["listeners"], json!([]));
+    for name in ["ours", "flawed"] {
+        let status = &world.get("ListenerSet", name)["status"];
+        assert_eq!(flaws(status), "Accepted=Pending Programmed=Pending");
+        assert_eq!(status["listeners"], json!([]));
+    }
     assert_eq!(world.get("ListenerSet", "theirs")["status"], foreign);
 }
 

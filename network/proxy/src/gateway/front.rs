@@ -21,7 +21,7 @@ use crate::model::digest;
 use crate::objects::{name, namespace};
 
 pub const SERVICE_ENDING: &str = "-coracle";
-/// The message of a ListenerSet that works. Nothing else in its status names the controller.
+/// Part of the message of a ListenerSet's condition `Programmed`. Nothing else in its status names the controller.
 const SERVED: &str = "served by Coracle";
 
 /// A Gateway or a ListenerSet.
@@ -214,8 +214,13 @@ fn conflict(port: u16, [of_protocols, of_hosts]: [bool; 2]) -> Option<Flaw> {
 
 /// The status of a ListenerSet, without its listeners.
 pub fn set_status(set: &Gateway, flaw: Option<&Flaw>) -> GatewayStatus {
-    let wanted =
-        ["Accepted", "Programmed"].map(|name| Condition::unless(name, flaw).noting(Some(SERVED)));
+    let marked =
+        flaw.map(|it| Flaw { reason: it.reason, message: format!("not {SERVED}: {}", it.message) });
+    let programmed = Condition::unless("Programmed", marked.as_ref()).noting(Some(SERVED));
+    with_conditions(set, [Condition::unless("Accepted", flaw), programmed])
+}
+
+fn with_conditions(set: &Gateway, wanted: [Condition; 2]) -> GatewayStatus {
     let conditions = settle(wanted, &set.status.conditions, set.metadata.generation);
     GatewayStatus { conditions, ..GatewayStatus::default() }
 }
@@ -223,8 +228,9 @@ pub fn set_status(set: &Gateway, flaw: Option<&Flaw>) -> GatewayStatus {
 /// The status of a ListenerSet that we served, and whose parent is gone or no longer ours.
 pub fn orphan_status(set: &Gateway) -> Option<GatewayStatus> {
     let lack = flaw("Pending", "its Gateway does not exist, or waits for another controller");
-    let was_served = set.status.conditions.iter().any(|it| &*it.message == SERVED);
-    was_served.then(|| set_status(set, Some(&lack)))
+    let wanted = ["Accepted", "Programmed"].map(|name| Condition::unless(name, Some(&lack)));
+    let was_ours = set.status.conditions.iter().any(|it| it.message.contains(SERVED));
+    was_ours.then(|| with_conditions(set, wanted))
 }
 
 fn wishes(gateway: &Gateway) -> Result<Vec<IpAddr>, Flaw> {

@@ -10,7 +10,6 @@ use super::faults::Reporter;
 use super::prune::Pruner;
 use super::stamp::SCAN_INTERVAL;
 use super::tracker::Tracker;
-use crate::api_errors::readable;
 use crate::endpoint::Fault;
 use crate::manifests::{apply_each, client_of};
 
@@ -60,9 +59,9 @@ impl Follower {
                 Some(contents) => pruner.settle(&client, &contents).await,
                 None => Ok(()),
             };
-            let unpruned = settled
-                .err()
-                .map(|error| Fault::new("pruning of --manifests", "NotPruned", &readable(&error)));
+            let unpruned = settled.err().map(|error| {
+                Fault::new("pruning of --manifests", "NotPruned", &client::readable(&*error))
+            });
             self.reporter.report(PART, tracker.faults().chain(unpruned));
             self.tried.cancel();
             tokio::time::sleep(SCAN_INTERVAL).await;

@@ -19,7 +19,6 @@ use settings::manifests::Manifest;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::Reporter;
-use crate::api_errors::readable;
 use crate::endpoint::Fault;
 use crate::manifests::{DEFINITIONS, until_served};
 use crate::supervisor::Stage;
@@ -81,10 +80,9 @@ impl GatewayApi {
 
     async fn attempt(&self, client: &kube::Client, reporter: &Reporter) -> bool {
         let outcome = self.define(client).await;
-        let fault = outcome
-            .as_ref()
-            .err()
-            .map(|error| Fault::new("--gateway", "NoGatewayDefinitions", &readable(error)));
+        let fault = outcome.as_ref().err().map(|error| {
+            Fault::new("--gateway", "NoGatewayDefinitions", &client::readable(error.as_ref()))
+        });
         reporter.report(PART, fault.into_iter());
         outcome.is_ok()
     }

@@ -1,0 +1,37 @@
+//! The API's refusals in messages for users.
+
+use std::error::Error;
+
+/// An error with its causes, and of a refusal only the message. kube would print its whole Status, three times.
+pub fn readable(error: &(dyn Error + 'static)) -> String {
+    let mut parts = Vec::new();
+    for cause in std::iter::successors(Some(error), |&it| it.source()) {
+        if let Some(kube::Error::Api(status)) = cause.downcast_ref() {
+            // A proxy's refusal may have no body.
+            let message = Some(status.message.clone()).filter(|it| !it.is_empty());
+            parts.push(message.unwrap_or_else(|| format!("HTTP status {}", status.code)));
+            break;
+        }
+        parts.push(cause.to_string());
+    }
+    parts.join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::core::Status;
+
+    use super::*;
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("cannot create it")]
+    struct Failure<E>(#[source] E);
+
+    #[test]
+    fn a_refusal_has_its_context_and_its_message_alone() {
+        let refusal = kube::Error::Api(Status::failure("spec.scope is wrong", "Invalid").boxed());
+        assert_eq!(readable(&Failure(refusal)), "cannot create it: spec.scope is wrong");
+        let other = std::io::Error::other("no file");
+        assert_eq!(readable(&Failure(other)), "cannot create it: no file");
+    }
+}
