@@ -38,7 +38,8 @@ spec:
     allowMultipleAllocations: true
     attributes: {model: {string: a}, release: {version: 1.0.0}}
     capacity: {memory: {value: 8Gi, requestPolicy: {default: 1Gi, validRange: {min: 1Gi}}}}
-    taints: [{key: a, effect: NoSchedule}]
+    # The default is now, so an update without it would differ or not by the second in which it arrives.
+    taints: [{key: a, effect: NoSchedule, timeAdded: "2002-01-01T00:00:00Z"}]
     consumesCounters: [{counterSet: a, counters: {memory: {value: 1Gi}}}]
 ---
 {apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: counters}, spec: {driver: example.com, allNodes: true, pool: {name: a, generation: 1, resourceSliceCount: 1}, sharedCounters: [{name: a, counters: {memory: {value: 1Gi}}}]}}
