@@ -51,10 +51,13 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
     def upstream(*names: str) -> list[Path]:
         return [peers / name for name in names]
 
+    def verdicts(name: str, stock: str, *flags: str) -> Trial:
+        command = (HERE / "verdicts/run", binary, f"--stock={peers / stock}", *flags)
+        return Trial(name, command, ["openssl", peers / stock], needs_root=False)
+
     tested, checker, cluster = f"--binary={binary}", binary.with_name("robustness"), (*LAB, "kubectl")
     suite = (HERE / "conformance/run", tested, f"--peers={peers}", "--timeout=5h")
     availability = (HERE / "availability/run", tested, f"--checker={checker}")
-    verdicts = (HERE / "verdicts/run", binary, f"--stock={peers}/kube-apiserver")
     return [
         Trial("conformance", [*suite, f"--out={logs}/conformance"], SUITE),
         Trial("isolated", [*suite, "--isolated", "--nodes=3", f"--out={logs}/isolated"], SUITE),
@@ -88,8 +91,8 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             ["go", *upstream("etcd", "kube-apiserver")],
             needs_root=False,
         ),
-        Trial("verdicts", verdicts, ["openssl", *upstream("kube-apiserver")], needs_root=False),
-        Trial("verdicts-oldest", [*verdicts, "--minor=34"], ["openssl", *upstream("kube-apiserver")], needs_root=False),
+        verdicts("verdicts", "kube-apiserver"),
+        verdicts("verdicts-oldest", "kube-apiserver-1.34", "--minor=34"),
         Trial(
             "store",
             [HERE / "peers/kube-apiserver-on-coracle", "--members", "3", "--peers", peers, "--", binary, "store"],
