@@ -25,6 +25,9 @@ from .writes import BATCH, Writer, burst, recorded_values
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
 # Seconds between two steps of the load.
 WRITE_PAUSE, PROBE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 0.2, 6, 15, 0.5
+# Seconds after a recovery in which a server may still take the store for full.
+FULL_LAG = 3
+JOURNAL = "the history has each write"
 # The traces of every running pod on its host.
 TRACES = {"process", "namespace", "mount", "link", "cgroup", "address", "file"}
 # Lines of one violation that are shown.
@@ -54,6 +57,8 @@ class Trial:
         self.pod_probes = {name: Probe(node, self.pods[name].address) for name, node in cluster.nodes.items()}
         self.service_probes = {name: Probe(node, service) for name, node in cluster.nodes.items()}
         self.writers = [Writer(server.name, cluster.api(server), seed) for server in cluster.servers]
+        # The ConfigMaps whose records may have given way to a full disk.
+        self.forgettable: set[str] = set()
         addresses = {server.name: server.address for server in cluster.servers}
         places = [*({name: address} for name, address in addresses.items()), addresses]
         self.informers = [Informer(*subject, place, cluster.tls, seed) for subject in SUBJECTS for place in places]
@@ -64,7 +69,10 @@ class Trial:
         for fault in faults:
             # After a slow recovery the faults come late, but none is left out.
             time.sleep(max(1, begun + fault.at - time.monotonic()))
-            self.suffer(fault)
+            if fault.kind is Kind.FULL_DISK:
+                self.suffer_full_disk(fault)
+            else:
+                self.suffer(fault)
         time.sleep(max(0, begun + duration - time.monotonic()))
         self.load.stop()
         self.expect("the cluster converges", self.unsettled, CONVERGENCE)
@@ -116,6 +124,23 @@ class Trial:
         for name in fault.hosts if fault.kind is Kind.PARTITION else rebooted:
             self.service_probes[name].excused.append((begun, time.monotonic()))
 
+    def suffer_full_disk(self, fault: Fault) -> None:
+        """The history gives way before objects do, so it is checked first."""
+        self.expect(JOURNAL, self.unrecorded, RECOVERY)
+        self.suffer(fault)
+        time.sleep(FULL_LAG)
+        self.forgettable = {name for writer in self.writers for name in list(writer.history)}
+
+    def unrecorded(self) -> list[str]:
+        # A writer may still be at its last object.
+        finished = [item for writer in self.writers for item in list(writer.history.items())[:-1]]
+        history = {name: writes for name, writes in finished if name not in self.forgettable}
+        return [
+            f"at {server.name}, {line}"
+            for server in self.cluster.servers
+            for line in checks.unrecorded(history, recorded_values(self.cluster.api(server)))
+        ]
+
     def unrecovered(self, rebooted: tuple[str, ...]) -> list[str]:
         """Every server takes a write, and every host reaches its pod and the Service. Only a boot restarts a pod."""
         for server in self.cluster.servers:
@@ -164,8 +189,7 @@ class Trial:
             objects = self.cluster.api(server).items("configmaps", "labelSelector=recorded")
             stored = {one["metadata"]["name"]: one["data"]["value"] for one in objects}
             self.report(f"no acknowledged write is lost at {server.name}", checks.lost_writes(history, stored))
-            recorded = recorded_values(self.cluster.api(server))
-            self.report(f"the history has each write at {server.name}", checks.unrecorded(history, recorded))
+        self.report(JOURNAL, self.unrecorded())
 
     def check_informers(self) -> None:
         """A fault makes informers list again, which mends their views. So a last burst comes after all faults."""
