@@ -52,7 +52,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         return [peers / name for name in names]
 
     def verdicts(name: str, stock: str, *flags: str) -> Trial:
-        command = (HERE / "verdicts/run", binary, f"--stock={peers / stock}", *flags)
+        command: list[str | Path] = [HERE / "verdicts/run", binary, f"--stock={peers / stock}", *flags]
         return Trial(name, command, ["openssl", peers / stock], needs_root=False)
 
     tested, checker, cluster = f"--binary={binary}", binary.with_name("robustness"), (*LAB, "kubectl")
