@@ -132,8 +132,9 @@ class Trial:
         self.forgettable = {name for writer in self.writers for name in list(writer.history)}
 
     def unrecorded(self) -> list[str]:
-        # A writer may still be at its last object.
-        finished = [item for writer in self.writers for item in list(writer.history.items())[:-1]]
+        # Under load, a writer may still be at its last object.
+        end = None if self.load.done.is_set() else -1
+        finished = [item for writer in self.writers for item in list(writer.history.items())[:end]]
         history = {name: writes for name, writes in finished if name not in self.forgettable}
         return [
             f"at {server.name}, {line}"
