@@ -19,14 +19,12 @@ use tests::{
     require_user_namespaces, search_path,
 };
 
-use super::manual::{fenced, quoted};
+use super::manual::{PAGE_TIMEOUT, fenced, quoted};
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const SCRIPTS: &str = "tests/e2e/how_to/pages";
 const FUNCTIONS: &str = concat!(include_str!("how_to/steps.sh"), include_str!("how_to/host.sh"));
 const NOT_RUN: &str = include_str!("how_to/not_run.txt");
-/// Ends a page that hangs before the test runner does.
-const PAGE_TIMEOUT: &str = "9m";
 
 fn read(path: &str) -> String {
     fs::read_to_string(Path::new(REPOSITORY).join(path)).expect(path)
@@ -96,7 +94,7 @@ fn follow(name: &str) {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(home.path().join("script"), format!("{FUNCTIONS}{script}\n")).expect("written");
     let status = Command::new("timeout")
-        .args(["--foreground", "--signal=KILL", PAGE_TIMEOUT])
+        .args(["--foreground", "--signal=KILL", &PAGE_TIMEOUT.as_secs().to_string()])
         .args(["unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"])
         .args(["bash", "script"])
         .current_dir(home.path())

@@ -8,10 +8,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::{
-    Content, give_to_nobody, install, require_tool, require_user_namespaces, run, write_oci,
+    Content, give_to_nobody, install, require_tool, require_user_namespaces, run, run_within,
+    write_oci,
 };
 
 /// The part of the README's first command that installs the binary, and the command that runs the tests. This test
@@ -23,6 +25,8 @@ const TEST: &str = "tests/run";
 const SERVERS: [(&str, &str); 2] =
     [("coracle up", "ready in"), ("./etcd --data-dir", "ready to serve client requests")];
 const DETACHED: &str = "coracle up -d";
+/// Ends a page that hangs before the test runner does. A page has many steps, and some wait for the product's timers.
+pub(super) const PAGE_TIMEOUT: Duration = Duration::from_secs(9 * 60);
 
 /// Functions of the shell. A server is stopped before the next one starts, as the pages say.
 const FUNCTIONS: &str = r#"
@@ -158,7 +162,7 @@ fn follow(page: &str, results: &[(&str, &str)]) {
         .env_clear()
         .env("HOME", path("home"))
         .env("PATH", format!("{}:{search}", path("home/bin").display()));
-    let answer = run(&mut shell, "");
+    let answer = run_within(PAGE_TIMEOUT, &mut shell, "");
     let log = fs::read_to_string(path("clone/server.log")).unwrap_or_default();
     assert!(answer.succeeded(), "{}\n{}\nserver:\n{log}", answer.stdout, answer.stderr);
 }

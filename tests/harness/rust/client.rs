@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -61,12 +62,18 @@ impl Answer {
 /// If it has not ended within [`TIMEOUT`].
 #[track_caller]
 pub fn run(command: &mut Command, input: &str) -> Answer {
+    run_within(TIMEOUT, command, input)
+}
+
+/// Like [`run`], for a script of many steps, or one that has to wait for the product's timers.
+#[track_caller]
+pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Answer {
     let shown = format!("{command:?}");
     let mut child = spawn(command, Stdio::piped());
     let pid = Pid::from_raw(child.id().try_into().expect("pids are small"));
     let (ended, watched) = mpsc::channel::<()>();
     let watchdog = std::thread::spawn(move || {
-        let hangs = watched.recv_timeout(TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout);
+        let hangs = watched.recv_timeout(limit) == Err(mpsc::RecvTimeoutError::Timeout);
         if hangs {
             let _ = kill(pid, Signal::SIGKILL);
         }
@@ -81,7 +88,7 @@ pub fn run(command: &mut Command, input: &str) -> Answer {
     drop(ended);
     let answer = Answer::of(output);
     let hung = watchdog.join().expect("the watchdog does not panic");
-    assert!(!hung, "{shown} did not end within {TIMEOUT:?}: {answer:?}");
+    assert!(!hung, "{shown} did not end within {limit:?}: {answer:?}");
     answer
 }
 

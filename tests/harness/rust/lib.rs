@@ -28,7 +28,7 @@ mod user;
 mod wait;
 
 pub use archive::{Content, hello_program, write_layers, write_oci};
-pub use client::{Answer, etcdctl, kubectl, openssl, run};
+pub use client::{Answer, etcdctl, kubectl, openssl, run, run_within};
 pub use clock::Clock;
 pub use cluster::{Cluster, Up, built, coracle, give_to_nobody, install};
 pub use containerd::Containerd;
