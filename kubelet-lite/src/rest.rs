@@ -104,10 +104,7 @@ pub fn code(error: &kube::Error) -> Option<u16> {
 
 /// The apiserver's own words for an error, for events.
 pub fn message(error: impl Borrow<kube::Error>) -> String {
-    match error.borrow() {
-        kube::Error::Api(status) => status.message.clone(),
-        other => other.to_string(),
-    }
+    client::readable(error.borrow())
 }
 
 /// GETs an object. The error is a text for events.

@@ -2,16 +2,17 @@
 
 use std::error::Error;
 
-/// The message of `error`, followed by those of its causes. A cause that a message already ends with is left out.
+/// The message of `error`, followed by those of its causes.
 pub fn chain(error: &(dyn Error + 'static)) -> String {
-    let mut text = error.to_string();
-    for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {
-        let cause = cause.to_string();
-        if !text.ends_with(&cause) {
-            text = format!("{text}: {cause}");
-        }
-    }
-    text
+    join(std::iter::successors(Some(error), |&cause| cause.source()).map(ToString::to_string))
+}
+
+/// The messages of an error and its causes on one line. A cause that the line already ends with is left out.
+pub fn join(messages: impl IntoIterator<Item = String>) -> String {
+    let add = |text: String, cause: String| {
+        if text.ends_with(&cause) { text } else { format!("{text}: {cause}") }
+    };
+    messages.into_iter().reduce(add).unwrap_or_default()
 }
 
 #[cfg(test)]

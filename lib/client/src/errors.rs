@@ -14,7 +14,7 @@ pub fn readable(error: &(dyn Error + 'static)) -> String {
         }
         parts.push(cause.to_string());
     }
-    parts.join(": ")
+    base::error::join(parts)
 }
 
 #[cfg(test)]
@@ -33,5 +33,11 @@ mod tests {
         assert_eq!(readable(&Failure(refusal)), "cannot create it: spec.scope is wrong");
         let other = std::io::Error::other("no file");
         assert_eq!(readable(&Failure(other)), "cannot create it: no file");
+    }
+
+    #[test]
+    fn a_cause_that_kube_quotes_is_named_once() {
+        let error = kube::Error::Service(Box::new(Failure(std::io::Error::other("refused"))));
+        assert_eq!(readable(&error), "ServiceError: cannot create it: refused");
     }
 }

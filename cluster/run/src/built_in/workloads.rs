@@ -115,10 +115,10 @@ impl Keeper {
                     self.deadline
                 }
                 Err(error) => {
-                    let cause = Some(error.to_string());
+                    let cause = Some(client::readable(&error));
                     if !matches!(rest::code(&error), Some(404 | 409)) && cause != told {
                         tracing::warn!(
-                            error = client::readable(&error),
+                            error = cause,
                             "cannot write the {} {name}",
                             self.workload.kind
                         );

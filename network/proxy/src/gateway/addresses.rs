@@ -14,8 +14,7 @@ use super::publish::Publisher;
 use super::service::NODE_ADDRESS;
 use super::views::{Address, Gateway, GatewayStatus};
 use crate::edge::writes::Write;
-use crate::objects::addresses;
-use crate::objects::annotation;
+use crate::objects::{addresses, annotation};
 use crate::views::{EndpointSlice, Service};
 
 /// The API's limit.
