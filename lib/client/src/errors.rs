@@ -6,7 +6,8 @@ use std::error::Error;
 pub fn readable(error: &(dyn Error + 'static)) -> String {
     let mut parts = Vec::new();
     for cause in std::iter::successors(Some(error), |&it| it.source()) {
-        if let Some(kube::Error::Api(status)) = cause.downcast_ref() {
+        let boxed = cause.downcast_ref::<Box<kube::Error>>().map(Box::as_ref);
+        if let Some(kube::Error::Api(status)) = boxed.or_else(|| cause.downcast_ref()) {
             // A proxy's refusal may have no body.
             let message = Some(status.message.clone()).filter(|it| !it.is_empty());
             parts.push(message.unwrap_or_else(|| format!("HTTP status {}", status.code)));
@@ -29,8 +30,9 @@ mod tests {
 
     #[test]
     fn a_refusal_has_its_context_and_its_message_alone() {
-        let refusal = kube::Error::Api(Status::failure("spec.scope is wrong", "Invalid").boxed());
-        assert_eq!(readable(&Failure(refusal)), "cannot create it: spec.scope is wrong");
+        let refusal = || kube::Error::Api(Status::failure("wrong scope", "Invalid").boxed());
+        assert_eq!(readable(&Failure(refusal())), "cannot create it: wrong scope");
+        assert_eq!(readable(&Failure(Box::new(refusal()))), "cannot create it: wrong scope");
         let other = std::io::Error::other("no file");
         assert_eq!(readable(&Failure(other)), "cannot create it: no file");
     }

@@ -35,7 +35,7 @@ pub enum Error {
     Firewall(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Kernel(#[from] network::Error),
-    #[error("cannot write the Node: {0}")]
+    #[error("cannot write the Node: {}", client::readable(.0))]
     Api(#[from] Box<kube::Error>),
     #[error("etcd: {0}")]
     Store(#[from] store::Error),

@@ -147,7 +147,7 @@ pub trait Permit: Plugin {
 
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
-    #[error("binding rejected: {0}")]
+    #[error("binding rejected: {}", client::readable(.0))]
     Api(#[from] kube::Error),
     #[error("{plugin} denied the pod: {reason}")]
     Denied { plugin: &'static str, reason: String },
