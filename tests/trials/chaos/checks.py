@@ -1,7 +1,7 @@
 """The checkers: pure functions from observations to violations, one line each."""
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -31,12 +31,18 @@ def lost_writes(history: Mapping[str, Sequence[Write]], stored: Mapping[str, str
     return found
 
 
-def unrecorded(history: Mapping[str, Sequence[Write]], recorded: Mapping[str, Sequence[str | None]]) -> list[str]:
-    """The journal has each acknowledged write of an object once and in order, and may have a last one that failed."""
+def unrecorded(
+    history: Mapping[str, Sequence[Write]], recorded: Mapping[str, Sequence[str | None]], forgettable: Container[str] = ()
+) -> list[str]:
+    """The journal has each acknowledged write of an object once and in order, and may have a last one that failed.
+
+    It may lack any of a forgettable object.
+    """
     found = []
     for name, writes in sorted(history.items()):
         allowed = [[write.value for write in writes if write.acknowledged], [write.value for write in writes]]
-        if (values := list(recorded.get(name, []))) not in allowed:
+        values, remaining = list(recorded.get(name, [])), iter(allowed[1])
+        if values not in allowed and not (name in forgettable and all(value in remaining for value in values)):
             found.append(f"{name} has the changes {values}, not {allowed[0]}")
     return found
 

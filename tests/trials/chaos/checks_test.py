@@ -34,6 +34,12 @@ class Checks(unittest.TestCase):
         for values, is_right in cases:
             self.assertEqual(not unrecorded(history, {"a": values}), is_right, values)
 
+    def test_a_full_disk_excuses_only_missing_records(self) -> None:
+        history = {"a": [Write("1", True), Write("2", True), Write("3", True)]}
+        cases = [([], True), (["1", "3"], True), (["3", "1"], False), (["2", "2"], False), (["4"], False)]
+        for values, is_right in cases:
+            self.assertEqual(not unrecorded(history, {"a": values}, {"a"}), is_right, values)
+
     def test_only_the_last_acknowledged_write_and_later_ones_may_be_stored(self) -> None:
         one, two, maybe, gone = Write("1", True), Write("2", True), Write("2", False), Write(None, True)
         cases: list[tuple[list[Write], list[str | None]]] = [

@@ -17,7 +17,7 @@ from .faults import inflict
 from .informer import SUBJECTS, Informer
 from .loops import Loops
 from .probe import Pod, Probe, steady_pods
-from .schedule import Fault, Kind
+from .schedule import AGENTS, Fault, Kind
 from .workload import Workload, install
 from .writes import BATCH, Writer, burst, recorded_values
 
@@ -69,7 +69,7 @@ class Trial:
         for fault in faults:
             # After a slow recovery the faults come late, but none is left out.
             time.sleep(max(1, begun + fault.at - time.monotonic()))
-            if fault.kind is Kind.FULL_DISK:
+            if fault.kind is Kind.FULL_DISK and fault.hosts[0] not in AGENTS:
                 self.suffer_full_disk(fault)
             else:
                 self.suffer(fault)
@@ -130,16 +130,24 @@ class Trial:
         self.suffer(fault)
         time.sleep(FULL_LAG)
         self.forgettable = {name for writer in self.writers for name in list(writer.history)}
+        # The next check needs whole objects, also if this fault is the last.
+        self.expect("the writers go on", self.idle_writers, RECOVERY)
+
+    def idle_writers(self) -> list[str]:
+        return [
+            f"the writer at {server.name} has finished no new object"
+            for server, writer in zip(self.cluster.servers, self.writers, strict=True)
+            if len(set(writer.history) - self.forgettable) < 2
+        ]
 
     def unrecorded(self) -> list[str]:
         # Under load, a writer may still be at its last object.
         end = None if self.load.done.is_set() else -1
-        finished = [item for writer in self.writers for item in list(writer.history.items())[:end]]
-        history = {name: writes for name, writes in finished if name not in self.forgettable}
+        history = dict(item for writer in self.writers for item in list(writer.history.items())[:end])
         return [
             f"at {server.name}, {line}"
             for server in self.cluster.servers
-            for line in checks.unrecorded(history, recorded_values(self.cluster.api(server)))
+            for line in checks.unrecorded(history, recorded_values(self.cluster.api(server)), self.forgettable)
         ]
 
     def unrecovered(self, rebooted: tuple[str, ...]) -> list[str]:
