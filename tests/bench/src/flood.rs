@@ -75,9 +75,12 @@ fn flooder(competing: bool) -> std::io::Result<&'static Runtime> {
     let mut builder = Builder::new_multi_thread();
     if !competing {
         builder.on_thread_start(|| {
-            let parameters = libc::sched_param { sched_priority: 0 };
+            // musl's wrapper always fails. The kernel's `sched_param` is this one number.
+            let priority: libc::c_int = 0;
             // SAFETY: the pointer is to a live value, which the call only reads.
-            let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &parameters) };
+            let result = unsafe {
+                libc::syscall(libc::SYS_sched_setscheduler, 0, libc::SCHED_IDLE, &priority)
+            };
             assert_eq!(result, 0, "the kernel refuses SCHED_IDLE; use --competing");
         });
     }
