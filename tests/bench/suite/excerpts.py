@@ -62,6 +62,7 @@ EXCERPTS = {
             "api": {
                 "creates by 1": "creates, 1 client",
                 "creates by 16": "creates, 16 clients",
+                "creates of pods by 16": "creates of pods, 16 clients",
                 "GETs by 16": "GETs, 16 clients",
                 "server-side applies by 16": "server-side applies, 16 clients",
                 "LIST of 10000 pods, full": "LIST of 10,000 pods",
