@@ -137,7 +137,7 @@ class Trial:
         return [
             f"the writer at {server.name} has finished no new object"
             for server, writer in zip(self.cluster.servers, self.writers, strict=True)
-            if len(set(writer.history) - self.forgettable) < 2
+            if writer.finished() <= self.forgettable
         ]
 
     def unrecorded(self) -> list[str]:

@@ -41,6 +41,10 @@ class Writer:
                 return
             writes.append(Write(value, acknowledged=True))
 
+    def finished(self) -> set[str]:
+        """The objects with an acknowledged write, without the last, which may get more."""
+        return {name for name, writes in list(self.history.items())[:-1] if writes and writes[0].acknowledged}
+
 
 def recorded_values(api: Api) -> dict[str, list[str | None]]:
     """By name, the value of a ConfigMap after each of its changes in the journal."""
