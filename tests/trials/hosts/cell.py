@@ -84,6 +84,8 @@ class Cell:
             with self._cluster(machine, "", prefix, "session scope: ") as cluster:
                 if cluster and self.check("session scope: real pods", partial(checks.real_pods, cluster)):
                     self._check_all(cluster, [checks.node_port, checks.memory_limit], "session scope: ")
+        # The account's next cell needs a new cluster.
+        self.left_clean = self.left_clean and self.check("rm", partial(checks.removal, machine, prefix))
 
     def _in_container(self, machine: Machine) -> None:
         flags = {"container-user": "--privileged --user user", "container-root": "--privileged"}.get(self.account, "")

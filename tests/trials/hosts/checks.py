@@ -9,6 +9,7 @@ from options import GUEST, REPOSITORY
 
 from lab import Failure, run, until
 from lab.vm import world
+from lab.vm.machine import Machine
 from lab.vm.terminal import Terminal
 
 Check = Callable[[Cluster], None]
@@ -145,6 +146,12 @@ def nothing_left(cluster: Cluster) -> None:
 
     # systemd removes an empty scope a moment after its last process.
     eventually("nothing is left", look)
+
+
+def removal(machine: Machine, prefix: str) -> None:
+    machine.run("user", f"{prefix} coracle rm --all --force")
+    if left := machine.run("root", "find /home/user /root /var/lib -xdev -name admin.kubeconfig").strip():
+        raise Failure(f"still there: {left}")
 
 
 NETWORK = (node_port, service_name, host_port, outside_page, outside_name, host_page, api)
