@@ -53,6 +53,8 @@ class Machine(Host):
         shell.chmod(0o755)
         self._shell = shell
         lab.callback(self.power_off)
+        # The kubelet looks its name up for each static pod, and kubeadm's minute has no room for timeouts of DNS.
+        self.sh("rm -f /etc/hosts; cat >/etc/hosts", f"127.0.0.1 localhost\n{NETWORK}.{number} {name}\n")
 
     def sh(self, line: str, stdin: str = "") -> str:
         return self.run(self._shell, line, stdin=stdin)
@@ -94,7 +96,9 @@ class Machine(Host):
 
     def reboot(self) -> None:
         self.power_off()
-        self.sh("findmnt -rno TARGET | grep -E '^/(var/lib|run/containerd|run/netns)/' | sort -r | xargs -r umount -l")
+        # findmnt also lists the real host's mounts that this machine's directories hide.
+        listed = "findmnt -rno TARGET | grep -E '^/(var/lib|run/containerd|run/netns)/' | sort -r"
+        self.sh(f'{listed} | while read -r path; do ! mountpoint -q "$path" || umount -l "$path"; done')
         self.sh("rm -rf /run/containerd/* /run/netns/* /var/lib/cni")
         self.reset_network()
 
