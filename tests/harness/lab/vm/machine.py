@@ -23,7 +23,11 @@ PREPARE_TIMEOUT = 700
 COMMAND_TIMEOUT = 180
 
 HOSTS = ("plain", "docker", "ufw", "firewalld", "docker+ufw")
-KERNEL_ARGUMENTS = "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off net.ifnames=0 panic=-1"
+KERNEL_ARGUMENTS = (
+    "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off net.ifnames=0 panic=-1"
+    # On a busy host, udev finds the disks only after systemd's usual 90 s.
+    f" systemd.default_device_timeout_sec={BOOT_TIMEOUT}"
+)
 DATA_MOUNT = "/mnt/data"
 
 
