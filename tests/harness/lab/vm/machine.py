@@ -25,7 +25,7 @@ COMMAND_TIMEOUT = 180
 HOSTS = ("plain", "docker", "ufw", "firewalld", "docker+ufw")
 KERNEL_ARGUMENTS = (
     "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off net.ifnames=0 panic=-1"
-    # On a busy host, udev finds the disks only after systemd's usual 90 s.
+    # On a busy host, udev finds the disks only after systemd's usual 90 s. Debian 12 ignores this.
     f" systemd.default_device_timeout_sec={BOOT_TIMEOUT}"
 )
 DATA_MOUNT = "/mnt/data"
