@@ -76,7 +76,10 @@ impl Report {
                 );
             }
             Err(kube::Error::Api(status)) if status.is_not_found() => {}
-            Err(error) => tracing::warn!(pod = %victim.key, %error, "cannot preempt"),
+            Err(error) => {
+                let error = client::readable(&error);
+                tracing::warn!(pod = %victim.key, %error, "cannot preempt")
+            }
         }
     }
 
@@ -123,6 +126,7 @@ impl Report {
             Ok(_) => {}
             Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => {}
             Err(error) => {
+                let error = client::readable(&error);
                 tracing::warn!(pod = %pod.key, %error, "cannot write the pod's condition")
             }
         }

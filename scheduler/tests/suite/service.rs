@@ -70,7 +70,7 @@ async fn a_refused_binding_is_tried_again() {
     let _running = start(&fake);
     let (reason, message) = fake.until(|fake| fake.refusal_of("web")).await;
     assert_eq!(reason, "SchedulerError");
-    assert!(message.starts_with("binding rejected: "), "{message}");
+    assert_eq!(message, "binding rejected: refused");
     // Its resources were released: otherwise it would not fit a second time.
     assert_eq!(fake.until(|fake| fake.node_of("web")).await, "n");
     assert_eq!(fake.bindings(), [("web".to_owned(), "n".to_owned())]);

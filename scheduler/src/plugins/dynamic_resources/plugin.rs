@@ -105,6 +105,7 @@ impl DynamicResources {
             let Some(caches) = this.caches.get() else { return };
             for choice in freed {
                 if let Err(error) = this.writer(caches).deallocate(&choice.claim).await {
+                    let error = client::readable(&error);
                     tracing::warn!(claim = choice.claim.name_any(), %error, "cannot deallocate");
                     tokio::time::sleep(DEALLOCATION_PAUSE).await;
                 }
