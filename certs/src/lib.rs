@@ -65,7 +65,7 @@ pub use x509::AlternativeNames;
 
 #[cfg(test)]
 mod build_test {
-    /// Fails if tools/stand-ins/dunce no longer reaches the build of AWS-LC.
+    /// Fails if the switch in .cargo/config.toml no longer reaches the build of AWS-LC.
     #[test]
     fn a_start_does_not_measure_cpu_jitter() {
         assert!(aws_lc_rs::try_fips_cpu_jitter_entropy().is_err());
