@@ -83,10 +83,11 @@ entries! {
     // Nodes.
     NodeName                "node-name"                 Otherwise   File;
     Runtime                 "runtime"                   Otherwise   Tree;
-    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", ".bin", "restoring", "replaced-#-#-#"]);
+    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", ".bin", ".coracle-users", "restoring", "replaced-#-#-#"]);
     Kubelet                 "kubelet"                   Never       Tree;
     Roster                  "nodes.json"                Always      File;
     Nodes                   "nodes"                     Never       Beside(Self::Roster);
+    VolumeOrigin            "volumes.json"              Never       File;
     // Servers and witnesses.
     Server                  "server.json"               Never       File;
     ServerToken             "server-token"              Always      File;
@@ -95,6 +96,7 @@ entries! {
     WitnessToken            "witness-token"             Never       File;
     UnjoinedStore           "store.unjoined"            Never       Tree;
     OutvotedStore           "store.outvoted"            Never       Tree;
+    DamagedStore            "store.damaged"             Never       Tree;
     Witness                 "witness.json"              Never       File;
     // An agent, whose data directory is also its kubelet's.
     Bootstrap               "bootstrap.kubeconfig"      Never       File;
