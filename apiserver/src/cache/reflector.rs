@@ -48,9 +48,13 @@ pub enum ReflectorError {
     Stopped,
 }
 
+/// Makes new caches visible to requests.
+type Publish = Box<dyn FnOnce() + Send>;
+
 /// A new set of caches for the reflector's task, which alone fills them.
 struct Replacement {
     caches: Caches,
+    publish: Publish,
     done: oneshot::Sender<Result<(), ReflectorError>>,
 }
 
@@ -105,9 +109,16 @@ impl Reflector {
 
     /// Fills these caches from now on, and no others. New ones are loaded before this returns;
     /// watches of those that are gone end.
-    pub async fn replace_caches(&self, caches: Caches) -> Result<(), ReflectorError> {
+    ///
+    /// `publish` runs after the load, before any cache is retired and before any further revision is applied.
+    /// So a cache that is looked up after the wait for a revision has that revision.
+    pub async fn replace_caches(
+        &self,
+        caches: Caches,
+        publish: Publish,
+    ) -> Result<(), ReflectorError> {
         let (done, replaced) = oneshot::channel();
-        let sent = self.replacements.send(Replacement { caches, done }).await;
+        let sent = self.replacements.send(Replacement { caches, publish, done }).await;
         sent.map_err(|_| ReflectorError::Stopped)?;
         replaced.await.unwrap_or(Err(ReflectorError::Stopped))
     }
@@ -233,7 +244,7 @@ impl Reflector {
     }
 
     /// Loads the new caches at the revision that the others have reached.
-    async fn replace(&self, caches: Caches) -> Result<(), ReflectorError> {
+    async fn replace(&self, caches: Caches, publish: Publish) -> Result<(), ReflectorError> {
         let (present, revision) = (self.caches(), self.revision());
         let is_in = |all: &Caches, prefix: &Bytes, cache: &Arc<ResourceCache>| {
             all.get(prefix).is_some_and(|known| Arc::ptr_eq(known, cache))
@@ -246,8 +257,9 @@ impl Reflector {
             self.read(KeyRange::prefix(prefix.clone()), revision, load).await?;
             cache.reset(objects, revision);
         }
+        publish();
         for (_, gone) in present.iter().filter(|(prefix, cache)| !is_in(&caches, prefix, cache)) {
-            gone.reset(Contents::new(&gone.row), revision);
+            gone.retire(revision);
         }
         self.caches.store(Arc::new(caches));
         Ok(())
@@ -292,9 +304,9 @@ impl Reflector {
                     aging.age(&self.caches(), self.revision(), &self.shares.changes);
                     continue;
                 }
-                Some(Replacement { caches, done }) = replacements.recv() => {
+                Some(Replacement { caches, publish, done }) = replacements.recv() => {
                     // If nobody waits for the answer any more, the caches are replaced all the same.
-                    let _ = done.send(self.replace(caches).await);
+                    let _ = done.send(self.replace(caches, publish).await);
                     continue;
                 }
             };

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
 use objects::object::{decode, encode_with};
+use resources::Status;
 use resources::resource::Resource;
 use serde_json::Value;
 use store_contract::KeyValue;
@@ -44,6 +45,7 @@ pub struct ResourceCache {
     prefix: Bytes,
     state: RwLock<State>,
     generation: AtomicU64,
+    is_retired: AtomicBool,
     /// Keys whose values cannot be read, after the prefix. Each is logged once.
     unreadable: Mutex<BTreeSet<Bytes>>,
     watchers: Arc<Watchers>,
@@ -59,6 +61,7 @@ impl ResourceCache {
             prefix,
             state: RwLock::new(state),
             generation: AtomicU64::new(0),
+            is_retired: AtomicBool::new(false),
             unreadable: Mutex::default(),
             watchers: Arc::default(),
             pending: Pending::default(),
@@ -109,6 +112,28 @@ impl ResourceCache {
             state.ring.reset(revision);
         }
         self.watchers.announce_reset();
+    }
+
+    /// Marks a cache that gets no change after `revision`. Running watches end. The objects stay, because a reader
+    /// that has just looked the cache up would take them all for deleted.
+    pub(super) fn retire(&self, revision: i64) {
+        self.is_retired.store(true, Ordering::SeqCst);
+        self.write().ring.reset(revision);
+        self.watchers.announce_reset();
+    }
+
+    /// True once the resource is gone, or has another cache. The registry serves the successor by then.
+    pub fn is_retired(&self) -> bool {
+        self.is_retired.load(Ordering::SeqCst)
+    }
+
+    /// Refuses what was read from a retired cache, which lacks newer revisions. A reader that has waited since it
+    /// looked the cache up calls this after its read. The refusal is upstream's, which clients retry.
+    pub fn check_not_retired(&self) -> Result<(), Status> {
+        if self.is_retired() {
+            return Err(Status::too_many_requests("storage is (re)initializing", 1));
+        }
+        Ok(())
     }
 
     /// Applies one revision's changes of this resource; a missing value is a deletion. A value that

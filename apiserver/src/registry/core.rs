@@ -27,7 +27,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reads and writes objects, for all protocols.
 pub struct Registry {
-    served: ArcSwap<Served>,
+    served: Arc<ArcSwap<Served>>,
     /// Locked while the set of resources changes.
     rows: Mutex<Rows>,
     /// Wakes the keeper of the local APIServices.
@@ -68,7 +68,7 @@ impl Registry {
         let served = Served::at(address).with_rows(rows.to_vec(), &caches);
         Self {
             admission: Admission::new(plugins, &served),
-            served: ArcSwap::from_pointee(served),
+            served: Arc::new(ArcSwap::from_pointee(served)),
             rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
             rows_changed: Notify::new(),
             storage: Storage::new(store.clone()),
@@ -126,8 +126,9 @@ impl Registry {
         let rows: Vec<Arc<Resource>> = rows.built_in.iter().chain(custom).cloned().collect();
         let caches = caches_of(&rows, &self.reflector.caches());
         let served = self.served().with_rows(rows, &caches);
-        self.reflector.replace_caches(caches).await?;
-        self.served.store(Arc::new(served));
+        let published = self.served.clone();
+        let publish = Box::new(move || published.store(Arc::new(served)));
+        self.reflector.replace_caches(caches, publish).await?;
         self.rows_changed.notify_one();
         Ok(())
     }

@@ -160,8 +160,13 @@ impl Registry {
     pub(super) fn furthers_deletion(&self, scope: &Scope<'_>, commit: &Commit) -> bool {
         let Action::Put { value, .. } = &commit.action else { return false };
         let Ok((new, _)) = scope.kind.decode_owned(value) else { return false };
-        let cached =
-            scope.kind.cached(text(&new, "metadata.namespace"), text(&new, "metadata.name"));
+        let row = &scope.kind.row;
+        let cached = self.cached(
+            &row.group,
+            &row.plural,
+            text(&new, "metadata.namespace"),
+            text(&new, "metadata.name"),
+        );
         let old = cached.ok().flatten().unwrap_or_default();
         // The garbage collector removes a reference, or lets it block no more.
         let ties = |object| -> usize {

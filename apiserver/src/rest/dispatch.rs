@@ -6,6 +6,7 @@ use http::Method;
 use objects::fields::text;
 use resources::Status;
 use resources::resource::Verb;
+use resources::status::Reason;
 
 use super::{handlers, list, network_view, watch, write};
 use crate::call::Call;
@@ -14,6 +15,9 @@ use crate::negotiation::{MediaType, encode_as};
 use crate::registry::{Endpoint, Kind};
 use crate::request::ResourcePath;
 use crate::response::{Reply, page_not_found};
+
+/// Changes of its definition that one request outlasts. After more, the client is told to retry.
+const MAX_RESTARTS: usize = 3;
 
 /// Serves the request; adds texts for `Warning` headers to `warnings`. As upstream, the media type is
 /// chosen first, so that a response that nobody accepts is refused before anything is written.
@@ -32,13 +36,28 @@ pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
     Ok(encode_as(media_type, serve_json(call, warnings).await?).await)
 }
 
+/// Starts again if the resource's cache was retired while the request waited for it.
 async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let path = &call.path;
     let registry = &call.state.registry;
-    let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else {
-        return missing(call);
-    };
-    let kind = &kind;
+    let earlier_warnings = warnings.len();
+    let mut restarts = 0;
+    loop {
+        let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else {
+            return missing(call);
+        };
+        let reply = serve_kind(call, &kind, warnings).await;
+        let is_retryable = reply.as_ref().is_err_and(|it| it.reason == Reason::TooManyRequests);
+        if !is_retryable || !kind.cache.is_retired() || restarts == MAX_RESTARTS {
+            return reply;
+        }
+        restarts += 1;
+        warnings.truncate(earlier_warnings);
+    }
+}
+
+async fn serve_kind(call: &Call, kind: &Arc<Kind>, warnings: &mut Vec<String>) -> Reply {
+    let path = &call.path;
     if path.watch && (call.method != Method::GET || !path.subresource.is_empty()) {
         return Err(Status::method_not_allowed());
     }

@@ -34,6 +34,7 @@ pub async fn get(call: &Call, kind: &Kind) -> Reply {
     };
     registry.wait_for(revision).await?;
     let entry = kind.cache.get(&kind.suffix(namespace, name));
+    kind.cache.check_not_retired()?;
     let entry = entry.ok_or_else(|| Status::not_found(kind.target(name)))?;
     entry_response(call, kind, 200, &*registry.view_entry(kind, entry).await?, form)
 }

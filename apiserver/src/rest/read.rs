@@ -88,12 +88,14 @@ async fn stored_page(
     let interest = filter.interest();
     let Some(revision) = exact else {
         let (newest, _) = kind.cache.snapshot_and_cursor(registry.reflector.revision(), &interest);
+        kind.cache.check_not_retired()?;
         return Ok(page(&newest, filter, options));
     };
     registry.wait_for(revision).await?;
     if revision >= registry.reflector.compacted()
         && let Some(snapshot) = kind.cache.snapshot_at(revision, &interest)
     {
+        kind.cache.check_not_retired()?;
         return Ok(page(&snapshot, filter, options));
     }
     match past_page(registry, kind, filter, options, revision).await {

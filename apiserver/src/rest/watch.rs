@@ -45,6 +45,8 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>, projection: Option<Projection>
     // Before the beginning is read, so that no change after it is missed.
     let subscription = kind.cache.subscribe(cached.interest());
     let mut beginning = begin(call, kind, cached, &start).await;
+    // A later retirement reaches the subscription.
+    kind.cache.check_not_retired()?;
     if let (Some(converter), Ok(Beginning { initial, .. })) = (&kind.converter, &mut beginning) {
         match converter.entries(&call.state.registry, initial.iter_mut().collect()).await {
             Ok(()) => initial.retain(|entry| filter.matches(entry)),

@@ -326,3 +326,59 @@ async fn bodies_name_their_kind_and_come_in_yaml() {
         world.patch(&format!("{WIDGETS}/from-yaml"), "strategic-merge", &json!({})).await;
     assert_eq!(strategic.refusal(415).0, "UnsupportedMediaType");
 }
+
+/// Asserts that a verb finds the widgets `a` and `b` at a revision. False if that has not come in time.
+async fn sees_both_widgets(world: &World, verb: &str, revision: i64) -> bool {
+    let uri = format!("{WIDGETS}?resourceVersion={revision}&resourceVersionMatch");
+    let answer = match verb {
+        "list" => world.get(&format!("{uri}=NotOlderThan")).await,
+        "exact list" => world.get(&format!("{uri}=Exact")).await,
+        "get" => world.get(&format!("{WIDGETS}/b?resourceVersion={revision}")).await,
+        "deletecollection" => world.delete(&format!("{uri}=NotOlderThan")).await,
+        _ => {
+            let options = "watch=true&sendInitialEvents=true&allowWatchBookmarks=true";
+            let mut events = world.watch(&format!("{uri}=NotOlderThan&{options}")).await;
+            let first = events.next().await.expect("an event");
+            if first["object"]["code"] == 504 {
+                return false;
+            }
+            assert_eq!(first["object"]["metadata"]["name"], "a", "{first}");
+            assert_eq!(events.next_named().await.1, "b");
+            return true;
+        }
+    };
+    if answer.code == 504 {
+        return false;
+    }
+    let found = answer.expect(200);
+    assert!(verb == "get" || names(&found) == ["a", "b"], "{verb}: {found}");
+    true
+}
+
+/// Each request waits for a revision that is written only after the definition has changed.
+#[tokio::test]
+async fn a_request_that_outlasts_its_definition_sees_all_objects() {
+    const WRITES_AHEAD: i64 = 10;
+    for verb in ["list", "exact list", "get", "watch", "deletecollection"] {
+        let world = world_with_widgets().await;
+        let first = world.post(WIDGETS, &widget("a", &json!({"size": 1}))).await.expect(201);
+        let awaited = crate::harness::version(&first) + WRITES_AHEAD;
+        let request = async {
+            // On a busy machine, the server's wait may end before the upgrade does.
+            while !sees_both_widgets(&world, verb, awaited).await {}
+        };
+        let upgrade = async {
+            let path = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/shape";
+            let shape = json!({"type": "string", "default": "round"});
+            let patch = json!([{"op": "add", "path": path, "value": shape}]);
+            let definition = format!("{DEFINITIONS}/widgets.example.com");
+            world.patch(&definition, "json", &patch).await.expect(200);
+            wait_for(&world, WIDGETS, |list| list.text.contains("round")).await;
+            world.post(WIDGETS, &widget("b", &json!({"size": 1}))).await.expect(201);
+            for filler in 0..WRITES_AHEAD {
+                world.config_map(&format!("filler-{filler}"), json!({})).await;
+            }
+        };
+        tokio::join!(request, upgrade);
+    }
+}

@@ -71,7 +71,6 @@ fn present(text: &str) -> Option<&str> {
 
 pub struct Attempt<'a> {
     pub(super) registry: &'a Registry,
-    pub(super) served: &'a Served,
     pub(super) write: Write<'a>,
     pub(super) object: Option<&'a mut Value>,
     pub(super) warnings: &'a mut Vec<String>,
@@ -102,16 +101,7 @@ impl<'a> Attempt<'a> {
         let namespace =
             served.resource("", "namespaces").and_then(|kind| kind.cache.get(namespace.as_bytes()));
         namespace.as_deref().map_or(Ok(()), Entry::check_not_lost)?;
-        Ok(Self {
-            registry,
-            served,
-            write,
-            object,
-            warnings,
-            namespace,
-            versions,
-            views: Vec::new(),
-        })
+        Ok(Self { registry, write, object, warnings, namespace, versions, views: Vec::new() })
     }
 
     fn field(&self, path: &str) -> Option<&str> {

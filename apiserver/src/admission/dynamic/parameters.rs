@@ -28,7 +28,9 @@ impl Attempt<'_> {
         binding: &Binding,
     ) -> Result<Vec<Value>, String> {
         let Some(param_kind) = &policy.param_kind else { return Ok(vec![Value::Null]) };
-        let kind = resolve(self.served, param_kind).ok_or_else(|| {
+        // Looked up anew: a definition may have changed while earlier webhooks ran.
+        let served = self.registry.served();
+        let kind = resolve(&served, param_kind).ok_or_else(|| {
             format!(
                 "'{}' denied request: failed to configure policy: failed to find resource \
                  referenced by paramKind: '{}, Kind={}'",

@@ -196,7 +196,7 @@ impl Performer<'_> {
                 // The plan has not seen one that a controller has made since.
                 Rights::of(self.call).require("delete", path_of(name, "delete")).await?;
                 self.delete(name, &uid, warnings).await?;
-                self.wait_for_removal(&kind, name, &uid).await?;
+                self.wait_for_removal(name, &uid).await?;
             }
             let created = self
                 .audited("create", &kind, name, registry.bring_back(&scope, &object, warnings))
@@ -206,7 +206,7 @@ impl Performer<'_> {
                 created => return created.map(|written| written.revision),
             }
             registry.catch_up().await?;
-            match kind.cached(&name.namespace, &name.name)? {
+            match self.cached(name)? {
                 Some(present) if present["metadata"]["uid"] == object["metadata"]["uid"] => {
                     return Ok(0);
                 }
@@ -218,14 +218,18 @@ impl Performer<'_> {
         Err(Status::new(409, Reason::Conflict, message))
     }
 
+    /// Looks the cache up anew, since the undo itself may have changed the object's definition.
+    fn cached(&self, name: &Object) -> Result<Option<Value>, Status> {
+        let registry = &self.call.state.registry;
+        Ok(registry.cached(&name.group, &name.resource, &name.namespace, &name.name)?)
+    }
+
     /// Finalizers keep a claim for a moment even if no pod uses it.
-    async fn wait_for_removal(&self, kind: &Kind, name: &Object, uid: &str) -> Result<(), Status> {
+    async fn wait_for_removal(&self, name: &Object, uid: &str) -> Result<(), Status> {
         let begun = tokio::time::Instant::now();
         self.call.state.registry.catch_up().await?;
         while begun.elapsed() < WAIT.0
-            && kind
-                .cached(&name.namespace, &name.name)?
-                .is_some_and(|it| it["metadata"]["uid"] == uid)
+            && self.cached(name)?.is_some_and(|it| it["metadata"]["uid"] == uid)
         {
             tokio::time::sleep(WAIT.1).await;
         }
