@@ -123,6 +123,9 @@ async fn of_request(view: &View<'_>, change: i64) -> Result<Vec<Record>, Status>
 }
 
 /// An object's latest deletion or change by a client. Undos do not count, so the command can be repeated.
+///
+/// Nor does the creation of a deleted object's successor: a pipeline makes one at once, and the user wants back what was
+/// lost, not a second deletion.
 async fn of_object(call: &Call, view: &View<'_>, text: &str) -> Result<Record, Status> {
     let reference = Reference::parse(call, text)?;
     let is_meant = |record: &Record| {
@@ -130,11 +133,18 @@ async fn of_object(call: &Call, view: &View<'_>, text: &str) -> Result<Record, S
             && record.undoes == 0
             && (record.is_by_client() || record.begins_deletion())
     };
-    let found = view.search(reference.search()).find(is_meant).await.map_err(refused)?;
-    found.ok_or_else(|| {
+    let mut cursor = view.search(reference.search());
+    let latest = cursor.find(is_meant).await.map_err(refused)?.ok_or_else(|| {
         let what = format!("change by a user and no deletion of {text}{}", in_namespace(call));
         reference.unknown_kind().unwrap_or_else(|| not_found(&what))
-    })
+    })?;
+    if latest.action() != Action::Created {
+        return Ok(latest);
+    }
+    let is_deletion =
+        |record: &Record| is_meant(record) && record.key == latest.key && record.begins_deletion();
+    let deletion = cursor.find(is_deletion).await.map_err(refused)?;
+    Ok(deletion.unwrap_or(latest))
 }
 
 /// The writes of Helm's latest command for a release, or the deletion that has taken the release with it.

@@ -239,3 +239,20 @@ async fn a_restored_helm_release_loses_its_later_revisions() {
         assert_eq!(crate::harness::names(&world.get(CONFIG_MAPS).await.json()).join(" "), expected);
     }
 }
+
+#[tokio::test]
+async fn an_undo_by_name_brings_a_deleted_object_back_instead_of_deleting_its_successor() {
+    let world = World::recording().await;
+    let path = format!("{CONFIG_MAPS}/a");
+    world.post(CONFIG_MAPS, &map("a", "lost")).await.expect(201);
+    world.delete(&path).await.expect(200);
+    world.post(CONFIG_MAPS, &map("a", "anew")).await.expect(201);
+    for (force, expected) in [(false, "anew"), (true, "lost"), (true, "lost")] {
+        world.undo(json!({"object": "cm/a"}), force).await.expect(200);
+        assert_eq!(world.get(&path).await.expect(200)["data"]["key"], expected);
+    }
+
+    world.post(CONFIG_MAPS, &map("first-of-its-name", "1")).await.expect(201);
+    world.undo(json!({"object": "cm/first-of-its-name"}), false).await.expect(200);
+    world.get(&format!("{CONFIG_MAPS}/first-of-its-name")).await.expect(404);
+}
