@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use local::choice::{Chosen, ClusterChoice, Intent, Places};
+use local::choice::{Chosen, ClusterChoice, Intent, Places, confinement};
 
 pub struct LocalClusters;
 
@@ -17,6 +17,7 @@ impl ctl::Clusters for LocalClusters {
     }
 
     fn usual(&self, effect: ctl::Effect) -> anyhow::Result<Option<ctl::Choice>> {
+        confinement::refuse_default("--cluster, --data-dir, or --endpoints with its certificates")?;
         // A user without a home directory has no clusters, and may still mean etcd's default endpoint.
         if Places::of_user().is_err() {
             return Ok(None);

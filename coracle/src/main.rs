@@ -34,6 +34,8 @@ fn main() -> ExitCode {
     }
     // SAFETY: no thread has been started yet.
     unsafe { local::service::notify::take_socket() };
+    // SAFETY: as above.
+    unsafe { local::choice::confinement::clear_variables() };
     broken_pipe::install();
     shell::raise_open_files();
     program::run(arguments)

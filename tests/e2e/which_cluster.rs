@@ -74,3 +74,20 @@ fn an_import_asks_the_engines_and_creates_no_mistyped_directory() {
     shell.refuses("coracle image import app.tar --cluster typo", "no cluster typo");
     shell.ok("test ! -e typo; mkdir new; coracle image import app.tar --data-dir new");
 }
+
+#[test]
+fn inside_run_only_arguments_reach_another_cluster() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d --runtime none; kubectl create configmap real");
+    let script = r#"set -eux
+        export CORACLE_DATA_DIR=/var/lib/coracle KIND_CLUSTER_NAME=coracle ETCDCTL_ENDPOINTS=127.0.0.1:2379
+        if coracle undo configmap/real --yes; then exit 1; fi
+        for line in 'coracle down' 'coracle rm' 'coracle up -d --runtime hollow' 'coracle server' 'coracle reset -f' \
+            'coracle ctl del --prefix /' 'coracle certs rotate-ca all' 'coracle cluster delete' 'kind delete cluster'; do
+            $line 2>&1 | grep 'no default or variable'
+        done
+        coracle history configmap/real --cluster coracle | grep real"#;
+    std::fs::write(shell.home().join("rehearsal"), script).expect("writable");
+    shell.ok("CORACLE_CLUSTER=coracle coracle run -- sh rehearsal");
+    shell.ok("kubectl get configmap real");
+}

@@ -18,6 +18,7 @@ pub fn command(program: impl AsRef<OsStr>, kubeconfig: &Path) -> anyhow::Result<
         // Go would answer from its cache of results, which knows nothing of the cluster and its faults.
         .env("GOFLAGS", format!("-count=1 {go_flags}").trim_end())
         .env("KUBECONFIG", kubeconfig)
+        .env(local::choice::confinement::VARIABLE, "1")
         .env("CORACLE", std::env::current_exe().context("cannot find this program's file")?)
         .env_remove(TRIAL_VARIABLE)
         // In a pod, many clients would prefer the cluster around them to KUBECONFIG.

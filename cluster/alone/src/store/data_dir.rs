@@ -20,7 +20,7 @@ pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<Path
     let path = match (&settings.store.data_dir, program) {
         (Some(path), _) => path.clone(),
         (None, ProgramName::Etcd) => PathBuf::from(format!("{}.etcd", settings.store.name)),
-        (None, ProgramName::Coracle) => default_data_dir(&local::data_dir::default_path()?),
+        (None, ProgramName::Coracle) => default_data_dir(&local::data_dir::or_default(None)?),
     };
     check(&path, settings.requires_certificates())?;
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);

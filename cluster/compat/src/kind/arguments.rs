@@ -160,8 +160,12 @@ impl Name {
         self.name.as_deref().filter(|name| !name.is_empty()).or(otherwise).unwrap_or("kind")
     }
 
-    pub fn get(&self) -> &str {
-        self.or(None)
+    /// The name of a cluster that exists already.
+    pub fn get(&self) -> anyhow::Result<&str> {
+        if self.name.as_deref().is_none_or(str::is_empty) {
+            local::choice::confinement::refuse_default("--name")?;
+        }
+        Ok(self.or(None))
     }
 }
 

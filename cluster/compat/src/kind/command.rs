@@ -47,8 +47,8 @@ impl Call {
                 create::run(self, creation).context("failed to create cluster")?;
             }
             Command::Delete(Delete::Cluster { name, file }) => {
-                self.say(&format!("Deleting cluster {:?} ...", name.get()));
-                self.delete(name.get(), &file.merge())?;
+                self.say(&format!("Deleting cluster {:?} ...", name.get()?));
+                self.delete(name.get()?, &file.merge())?;
             }
             Command::Delete(Delete::Clusters { names, all, file }) => {
                 let names = if *all { self.names()? } else { names.clone() };
@@ -60,11 +60,11 @@ impl Call {
                 self.list(&self.nodes(&self.names()?)?, "No kind nodes for any cluster.");
             }
             Command::Get(Get::Nodes { name, .. }) => {
-                let none = format!("No kind nodes found for cluster {:?}.", name.get());
-                self.list(&self.nodes(&[name.get().to_owned()])?, &none);
+                let none = format!("No kind nodes found for cluster {:?}.", name.get()?);
+                self.list(&self.nodes(&[name.get()?.to_owned()])?, &none);
             }
             Command::Get(Get::Kubeconfig { name, address }) => {
-                let cluster = self.require(name.get())?;
+                let cluster = self.require(name.get()?)?;
                 let server = address.is_internal().then(|| internal_url(&cluster)).transpose()?;
                 println!("{}", cluster.kubeconfig(server.as_deref())?);
             }
@@ -73,11 +73,11 @@ impl Call {
                     !address.is_internal(),
                     "this machine does not reach the internal address; `kind get kubeconfig --internal` prints it"
                 );
-                let context = self.require(name.get())?.export_context(&file.merge())?;
+                let context = self.require(name.get()?)?.export_context(&file.merge())?;
                 self.say(&format!("Set kubectl context to {context:?}"));
             }
             Command::Export(Export::Logs { directory, name }) => {
-                logs::export(self, name.get(), directory.as_deref())?;
+                logs::export(self, name.get()?, directory.as_deref())?;
             }
             Command::Load(Load::DockerImage(images)) => {
                 transfer::load(self, images, &["--from", transfer::engine()])?;

@@ -25,7 +25,7 @@ pub(super) fn load_archives(call: &Call, archives: &Loading) -> anyhow::Result<(
 
 /// `flags` are further ones of `coracle image import`.
 pub(super) fn load(call: &Call, loading: &Loading, flags: &[&str]) -> anyhow::Result<()> {
-    let name = loading.name.get();
+    let name = loading.name.get()?;
     call.require(name)?;
     let known = call.nodes(&[name.to_owned()])?;
     // Scripts pass a variable that may be empty.

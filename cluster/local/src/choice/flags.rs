@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 
+use super::confinement;
 use super::local::{LocalCluster, Places, parse_name, unnamed};
 use super::rule::{self, Chosen, Facts, Intent, Reason, State};
 use crate::{data_dir, files};
@@ -186,6 +187,7 @@ fn hint(places: &Places) -> anyhow::Result<String> {
 }
 
 fn survey(places: &Places) -> anyhow::Result<Facts> {
+    confinement::refuse_default("--cluster or --data-dir")?;
     let up = places.of_up();
     let state_of_up = match (up.is_running(), up.exists()) {
         (true, _) => State::Running,

@@ -3,6 +3,7 @@
 //! A command flattens [`ClusterChoice`] into its flags and calls [`ClusterChoice::existing`] before it
 //! enters a user namespace, in which the default directories would be root's.
 
+pub mod confinement;
 mod context;
 mod flags;
 mod local;

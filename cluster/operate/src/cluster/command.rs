@@ -80,9 +80,18 @@ enum Command {
 
 #[derive(Debug, clap::Args)]
 struct Name {
-    /// Name of the cluster; that of `coracle up` is called coracle
-    #[arg(default_value = "default", value_parser = parse_name)]
-    name: String,
+    /// Name of the cluster; that of `coracle up` is called coracle [default: default]
+    #[arg(value_parser = parse_name)]
+    name: Option<String>,
+}
+
+impl Name {
+    fn get(&self) -> anyhow::Result<&str> {
+        if self.name.is_none() {
+            local::choice::confinement::refuse_default("the argument NAME")?;
+        }
+        Ok(self.name.as_deref().unwrap_or("default"))
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -153,15 +162,19 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         }
         Command::List(format) => list(&places, *format),
         Command::Set(change) => with(&change.name, &|cluster| change.run(cluster, host)),
-        Command::Stop(Name { name }) => {
+        Command::Stop(name) => {
+            let name = name.get()?;
             with(name, &Cluster::stop).map(|()| println!("stopped cluster {name}"))
         }
-        Command::Start { name, merge } => with(&name.name, &|cluster| start(cluster, &merge.get())),
-        Command::Delete(Name { name }) => {
+        Command::Start { name, merge } => {
+            with(name.get()?, &|cluster| start(cluster, &merge.get()))
+        }
+        Command::Delete(name) => {
+            let name = name.get()?;
             named(name).delete(&Merge::Saved).map(|()| println!("deleted cluster {name}"))
         }
-        Command::Backup(Name { name }) => with(name, &snapshots::save),
-        Command::Restore { name, snapshot } => with(&name.name, &|cluster| {
+        Command::Backup(name) => with(name.get()?, &snapshots::save),
+        Command::Restore { name, snapshot } => with(name.get()?, &|cluster| {
             snapshots::restore(cluster, snapshot)?;
             start(cluster, &Merge::Saved)
         }),

@@ -76,6 +76,9 @@ impl Job {
                 "all users can read a service's flags; put {name} into the file of --config"
             );
         }
+        if !resolved.has("data-dir") && !resolved.has("root-dir") {
+            local::choice::confinement::refuse_default("--data-dir")?;
+        }
         let default = match role {
             "kubelet" => "/var/lib/kubelet".into(),
             _ => places(install)?.default_data_dir,
