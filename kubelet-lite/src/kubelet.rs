@@ -10,7 +10,7 @@
 //! Orphans, which the runtime has and the API does not, get a handle too, marked as gone.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use base::spare::Spare;
@@ -52,11 +52,20 @@ const RELIST_EVERY: Duration = Duration::from_secs(30);
 
 /// The pods of one node, by uid. Read by the server, written by the kubelet alone.
 #[derive(Clone, Default)]
-pub struct Registry(Arc<Mutex<HashMap<String, Arc<Handle>>>>);
+pub struct Registry {
+    handles: Arc<Mutex<HashMap<String, Arc<Handle>>>>,
+    /// The longest grace period in seconds, once the node stops.
+    halt: Arc<OnceLock<u16>>,
+}
 
 impl Registry {
     fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<String, Arc<Handle>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.handles.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Halts the pods that come from now on. A Job's replacement would otherwise start only to be interrupted.
+    pub(crate) fn close(&self, max_grace_seconds: u16) {
+        self.halt.get_or_init(|| max_grace_seconds);
     }
 
     pub fn get(&self, uid: &str) -> Option<Arc<Handle>> {
@@ -380,6 +389,9 @@ impl Pods {
     fn start(&mut self, pod: Arc<Pod>, gone: bool) {
         let (uid, has_begun) = (pod.uid().to_owned(), pod.status.start_time.is_some());
         let handle = Arc::new(Handle::new(pod, gone));
+        if let Some(seconds) = self.registry.halt.get() {
+            handle.halt(*seconds);
+        }
         if has_begun {
             // After a restart, all pods of a process wait for their first round at the same time.
             handle.pack(&self.shared.pod_model);

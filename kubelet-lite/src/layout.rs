@@ -3,7 +3,7 @@
 //! ```text
 //! pods/<uid>/volumes/<plugin>/<volume>       pods/<uid>/containers/<name>/<attempt>   (termination log)
 //! pods/<uid>/etc-hosts                       logs/pods/<namespace>_<name>_<uid>/<container>/<attempt>.log
-//! pods/<uid>/evicted.json, shut-down
+//! pods/<uid>/evicted.json, shut-down         pods/<uid>/stop.json, run-<container>.json
 //! pods/<uid>/volume-subpaths/<volume>/<container>/<index of the mount>
 //! seccomp/                                   (profiles of type Localhost)
 //! plugins/, plugins_registry/, device-plugins/   (sockets of drivers, staged volumes)
@@ -82,6 +82,14 @@ impl Layout {
 
     pub fn eviction_record(&self, uid: &str) -> PathBuf {
         self.pod(uid).join("evicted.json")
+    }
+
+    pub fn stop_record(&self, uid: &str) -> PathBuf {
+        self.pod(uid).join("stop.json")
+    }
+
+    pub fn run_record(&self, uid: &str, container: &str) -> PathBuf {
+        self.pod(uid).join(format!("run-{container}.json"))
     }
 
     pub fn shutdown_record(&self, uid: &str) -> PathBuf {

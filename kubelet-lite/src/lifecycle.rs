@@ -8,6 +8,7 @@ use crate::pod::shared::Shared;
 use crate::pod::types::{Handler, HttpGetAction, Pod};
 use crate::probe::handler::Target;
 use crate::probe::http::{Error, HOOK_AGENT, Request};
+use crate::runtime::Runtime;
 
 /// Longest run of one hook's command or request. The pod's grace period cuts it shorter.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -36,12 +37,8 @@ pub(crate) async fn call(
     id: &str,
     hook: &Handler,
 ) -> Result<(), String> {
-    if let Some(exec) = &hook.exec {
-        let output = shared.config.runtime.exec_sync(id, &exec.command, LIMIT).await;
-        return match output.map_err(|error| error.to_string())?.exit_code {
-            0 => Ok(()),
-            code => Err(format!("command terminated with exit code {code}")),
-        };
+    if let Some(action) = &hook.exec {
+        return exec(&*shared.config.runtime, id, &action.command).await;
     }
     let Some(get) = &hook.http_get else {
         return Err("invalid handler: a hook needs exec, httpGet or sleep".to_owned());
@@ -57,9 +54,21 @@ pub(crate) async fn call(
     Ok(())
 }
 
+pub(crate) async fn exec(
+    runtime: &dyn Runtime,
+    id: &str,
+    command: &[String],
+) -> Result<(), String> {
+    let output = runtime.exec_sync(id, command, LIMIT).await;
+    match output.map_err(|error| error.to_string())?.exit_code {
+        0 => Ok(()),
+        code => Err(format!("command terminated with exit code {code}")),
+    }
+}
+
 /// Sends the request. Any response is a success, whatever its status, as upstream. True if the server
 /// speaks no TLS and was asked again without.
-async fn http_get(target: &Target, get: &HttpGetAction) -> Result<bool, String> {
+pub(crate) async fn http_get(target: &Target, get: &HttpGetAction) -> Result<bool, String> {
     let request = Request::new(target, get, HOOK_AGENT)?;
     match request.send().await {
         Ok(_) => Ok(false),

@@ -1,11 +1,11 @@
 //! Child processes, and clusters in the background.
 
 use std::fs::{self, File};
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
@@ -15,7 +15,7 @@ use nix::unistd::{Pid, setsid};
 use crate::files::{self, cannot};
 use crate::{choice, data_dir, systemd, wait};
 
-/// Time for a cluster to stop, the grace periods of its pods included.
+/// Time for a cluster to stop, the default grace periods of its pods included.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
 /// The end of a log that an error quotes.
 const TAIL_BYTES: u64 = 4096;
@@ -46,19 +46,23 @@ pub fn coracle(binary: &Path, words: &[&str]) -> Command {
 pub fn output(command: &mut Command) -> anyhow::Result<String> {
     let program = PathBuf::from(command.get_program());
     let output = command.output().with_context(cannot("run", &program))?;
-    if !output.status.success() {
-        let message = String::from_utf8_lossy(&output.stderr);
-        let is_progress =
-            |line: &&str| line.starts_with(choice::ANNOUNCEMENT) || line.ends_with(" ...");
-        let lines = message.lines().filter(|line| !is_progress(line));
-        let lines =
-            lines.map(|line| line.trim_start_matches("error: ").trim_start_matches("Error: "));
-        match lines.collect::<Vec<_>>().join("\n").trim() {
-            "" => bail!("{} ended with {}", program.display(), output.status),
-            message => bail!("{message}"),
-        }
-    }
+    check(&program, output.status, &String::from_utf8_lossy(&output.stderr))?;
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+/// Turns the messages of a program that has failed into the error.
+fn check(program: &Path, status: ExitStatus, messages: &str) -> anyhow::Result<()> {
+    if status.success() {
+        return Ok(());
+    }
+    let is_progress =
+        |line: &&str| line.starts_with(choice::ANNOUNCEMENT) || line.ends_with(" ...");
+    let lines = messages.lines().filter(|line| !is_progress(line));
+    let lines = lines.map(|line| line.trim_start_matches("error: ").trim_start_matches("Error: "));
+    match lines.collect::<Vec<_>>().join("\n").trim() {
+        "" => bail!("{} ended with {status}", program.display()),
+        message => bail!("{message}"),
+    }
 }
 
 /// Starts a process that outlives this one and its terminal. Its output is appended to `log`.
@@ -120,7 +124,12 @@ pub fn stop(data_dir: &Path) -> anyhow::Result<()> {
     }
     kill(Pid::from_raw(pid.try_into()?), Signal::SIGTERM)
         .with_context(|| format!("cannot stop process {pid}"))?;
-    wait::until(&format!("the end of process {pid}"), STOP_TIMEOUT, &mut || {
+    await_end(data_dir, pid, Duration::ZERO)
+}
+
+/// Waits for the process of a data directory, which has been asked to stop and may take `for_pods` longer than usual.
+pub fn await_end(data_dir: &Path, pid: u32, for_pods: Duration) -> anyhow::Result<()> {
+    wait::until(&format!("the end of process {pid}"), STOP_TIMEOUT + for_pods, &mut || {
         Ok(has_ended(pid) && data_dir::holder(data_dir) != Some(pid))
     })
 }
@@ -132,10 +141,34 @@ fn has_ended(pid: u32) -> bool {
     fs::read_to_string(format!("/proc/{pid}/status")).ok().is_none_or(is_zombie)
 }
 
-/// Ends the pods that have outlived the process of a data directory.
+/// Ends the pods that have outlived the process of a data directory, with their hooks and grace periods.
 pub fn stop_pods(data_dir: &Path) -> anyhow::Result<()> {
-    if data_dir::exists(data_dir) {
-        output(coracle(&own_binary(), &["clean", "--data-dir"]).arg(data_dir))?;
+    stop_pods_within(data_dir, None, &|line| crate::output::tell(&format!("{line} ...")))
+}
+
+/// As [`stop_pods`], with a limit for the grace periods. `show` gets the lines of progress.
+///
+/// A child does the work, because it may have to enter the pods' user namespace.
+pub fn stop_pods_within(
+    data_dir: &Path,
+    seconds: Option<u16>,
+    show: &dyn Fn(&str),
+) -> anyhow::Result<()> {
+    if !data_dir::exists(data_dir) {
+        return Ok(());
     }
-    Ok(())
+    let program = own_binary();
+    let mut command = coracle(&program, &["clean", "--data-dir"]);
+    command.arg(data_dir).args(seconds.map(|seconds| format!("--grace-period={seconds}")));
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = command.spawn().with_context(cannot("run", &program))?;
+    let errors = BufReader::new(child.stderr.take().expect("it is piped"));
+    let mut messages = Vec::new();
+    for line in errors.lines().map_while(Result::ok) {
+        match line.strip_suffix(" ...") {
+            Some(progress) => show(progress),
+            None => messages.push(line),
+        }
+    }
+    check(&program, child.wait()?, &messages.join("\n"))
 }

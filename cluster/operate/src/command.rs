@@ -30,7 +30,8 @@ impl Host {
 pub enum Command {
     /// Stop a cluster and its pods; its data stays
     ///
-    /// Also stops a `coracle up` in another terminal, and the pods that a killed one has left.
+    /// Pods get their preStop hooks and their grace periods, up to 60 seconds by default. Also stops a `coracle up` in
+    /// another terminal, and the pods that a killed one has left.
     #[command(alias = "stop")]
     Down(cluster::Down),
     /// Start a stopped cluster in the background, with the settings that it had

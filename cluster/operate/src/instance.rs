@@ -81,10 +81,11 @@ impl Instance {
     }
 
     pub fn stop(&self) -> anyhow::Result<()> {
-        match &self.launcher {
+        let show = |line: &str| local::output::tell(&format!("{line} ..."));
+        run::stop::show_progress(&self.data_dir, &show, || match &self.launcher {
             Launcher::Systemd(unit) => unit.stop(),
-            Launcher::Background { .. } => process::stop(&self.data_dir),
-        }
+            Launcher::Background { .. } => run::stop::for_restart(&self.data_dir),
+        })
     }
 
     /// Returns once it serves.

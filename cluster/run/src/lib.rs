@@ -37,6 +37,8 @@ pub mod manifests;
 #[cfg(feature = "node")]
 pub mod node;
 pub mod node_objects;
+#[cfg(feature = "node")]
+pub mod stop;
 pub mod supervisor;
 #[cfg(feature = "node")]
 pub mod up;

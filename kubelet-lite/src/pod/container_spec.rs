@@ -233,7 +233,7 @@ pub struct ExecAction {
 }
 
 #[view("core.v1.HTTPGetAction")]
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HttpGetAction {
     pub path: String,
     pub port: Port,
@@ -244,7 +244,7 @@ pub struct HttpGetAction {
 }
 
 #[view("core.v1.HTTPHeader")]
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HttpHeader {
     pub name: String,
     pub value: String,
@@ -272,7 +272,7 @@ pub struct SleepAction {
 }
 
 /// A number, or the name of one of the container's ports.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Port {
     Number(i32),

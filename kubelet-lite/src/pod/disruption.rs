@@ -42,6 +42,12 @@ impl Disruption {
         Self::by_node(SHUTDOWN_REASON, message.to_owned(), max_grace_seconds)
     }
 
+    pub fn by_lost_sandbox() -> Self {
+        let message =
+            "Pod was terminated with its node or its sandbox, and its restartPolicy is Never.";
+        Self::by_node(SHUTDOWN_REASON, message.to_owned(), 0)
+    }
+
     pub fn is_shutdown(&self) -> bool {
         self.failure.reason == SHUTDOWN_REASON
     }

@@ -26,6 +26,7 @@ pub mod references;
 mod rejection;
 pub mod report;
 mod restart_all;
+pub(crate) mod runs;
 pub(crate) mod sandbox;
 pub mod security;
 pub mod service_cache;

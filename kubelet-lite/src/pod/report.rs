@@ -215,13 +215,7 @@ fn is_behind_init(input: Input<'_>, spec: &Spec) -> bool {
 }
 
 fn not_located(container_id: &str) -> State {
-    State::terminated(Terminated {
-        exit_code: 137,
-        reason: "ContainerStatusUnknown".to_owned(),
-        message: "The container could not be located when the pod was terminated".to_owned(),
-        container_id: container_id.to_owned(),
-        ..Terminated::default()
-    })
+    State::terminated(Terminated { container_id: container_id.to_owned(), ..Terminated::unknown() })
 }
 
 fn waiting_reason(input: Input<'_>, spec: &Spec) -> State {

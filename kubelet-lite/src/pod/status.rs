@@ -157,3 +157,15 @@ pub struct Terminated {
     pub finished_at: Option<Time>,
     pub container_id: String,
 }
+
+impl Terminated {
+    /// The end of a container that the runtime has no record of.
+    pub fn unknown() -> Self {
+        Self {
+            exit_code: 137,
+            reason: "ContainerStatusUnknown".to_owned(),
+            message: "The container could not be located when the pod was terminated".to_owned(),
+            ..Self::default()
+        }
+    }
+}

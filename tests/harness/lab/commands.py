@@ -15,6 +15,8 @@ T = TypeVar("T")
 Word = str | Path
 # Seconds for any one command or wait.
 TIMEOUT = int(os.environ.get("TIMEOUT", "120"))
+# A trial that is not about stops does not wait for pods that ignore SIGTERM.
+os.environ.setdefault("CORACLE_GRACE_PERIOD", "0")
 
 
 class Failure(Exception):

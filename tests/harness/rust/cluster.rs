@@ -38,6 +38,8 @@ pub fn coracle() -> Command {
     command.env_remove("SUDO_UID");
     // The machine's /var/log is not for tests.
     command.env("CORACLE_POD_LOGS_DIR", "none");
+    // A test that is not about stops does not wait for pods that ignore SIGTERM.
+    command.env("CORACLE_GRACE_PERIOD", "0");
     command
 }
 
@@ -137,7 +139,7 @@ impl Up {
             None => coracle(),
             Some(binary) => {
                 let mut command = as_nobody(binary);
-                command.env_clear().env("PATH", search_path());
+                command.env_clear().env("PATH", search_path()).env("CORACLE_GRACE_PERIOD", "0");
                 command
             }
         };

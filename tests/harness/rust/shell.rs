@@ -45,7 +45,7 @@ impl Shell {
         bash.args(["-ec", line]).current_dir(home).env_clear().env("HOME", home);
         bash.env("PATH", format!("{}:{}", home.display(), search_path()));
         bash.envs(self.data_dir.iter().map(|path| ("CORACLE_DATA_DIR", path)));
-        bash.env("CORACLE_POD_LOGS_DIR", "none");
+        bash.env("CORACLE_POD_LOGS_DIR", "none").env("CORACLE_GRACE_PERIOD", "0");
         run(bash.env("CORACLE_CLUSTERS_DIR", home.join("clusters")), "")
     }
 

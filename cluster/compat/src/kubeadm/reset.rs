@@ -115,6 +115,8 @@ fn leave(host: &Host) -> anyhow::Result<()> {
 /// The directory itself stays: it may be a mount point.
 fn clean(host: &Host) -> anyhow::Result<()> {
     process::stop(host)?;
+    // The cluster may go on without this host, and so may the data of its pods.
+    local::process::stop_pods(&host.data_dir)?;
     if data_dir::is_agent(&host.data_dir)
         && !data_dir::is_copy(&host.data_dir)
         && let Err(error) = servers::agent::release_name(&host.data_dir)

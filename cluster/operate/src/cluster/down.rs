@@ -2,6 +2,7 @@
 
 use local::choice::{ClusterChoice, Intent, parse_name};
 use local::progress::Progress;
+use run::stop::{Grace, GraceFlags};
 
 use super::named::Cluster;
 
@@ -15,6 +16,8 @@ pub struct Down {
     /// Stop all clusters that `coracle ls` lists by name
     #[arg(short, long, conflicts_with_all = ["name", "cluster", "data_dir"])]
     all: bool,
+    #[command(flatten)]
+    grace: GraceFlags,
 }
 
 impl Down {
@@ -26,13 +29,21 @@ impl Down {
                 vec![Cluster::new(choice.existing(Intent::Disrupt)?)]
             }
         };
-        Cluster::each(&clusters, "stop", Self::stop)
+        Cluster::each(&clusters, "stop", |cluster| self.stop(cluster))
     }
 
-    fn stop(cluster: &Cluster) -> anyhow::Result<()> {
-        let _lock = cluster.lock()?;
+    fn stop(&self, cluster: &Cluster) -> anyhow::Result<()> {
         let (name, was_running) = (cluster.title(), cluster.local.is_running());
-        Progress::during(format!("stopping cluster {name}"), || cluster.stop())?;
+        let limit = self.grace.limit();
+        // Before the lock, which the command that waits for the pods has.
+        if limit == Some(Grace::NONE) && cluster.require_no_service().is_ok() {
+            run::stop::hurry(&cluster.local.data_dir)?;
+        }
+        let _lock = cluster.lock()?;
+        let progress = Progress::start(format!("stopping cluster {name}"));
+        cluster
+            .stop_within(limit, &|line| progress.turn_to(&format!("{line}; --now kills them")))?;
+        drop(progress);
         let outcome = match was_running {
             true => format!("stopped cluster {name}"),
             false => format!("cluster {name} was not running, and has no pods now"),

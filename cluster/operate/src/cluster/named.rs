@@ -11,6 +11,7 @@ use anyhow::{Context, bail, ensure};
 use local::choice::{DEFAULT_NAME, LocalCluster, Places};
 use local::data_dir::Entry;
 use local::{data_dir, files, process, sudo, systemd};
+use run::stop::Grace;
 
 use super::saved::Saved;
 
@@ -151,12 +152,22 @@ impl Cluster {
         files::is_same(&self.local.log, Path::new(&format!("/proc/{pid}/fd/2")))
     }
 
-    /// Stops its process, and the pods that a killed one has left.
+    /// Stops its process and its pods, with their hooks and grace periods.
     pub(super) fn stop(&self) -> anyhow::Result<()> {
-        if let Some(pid) = process::find(&self.local.data_dir)? {
-            self.refuse_service(pid)?;
-        }
-        process::stop(&self.local.data_dir)?;
-        process::stop_pods(&self.local.data_dir)
+        self.stop_within(None, &|line| local::output::tell(&format!("{line} ...")))
+    }
+
+    /// `show` gets the lines of progress.
+    pub(super) fn stop_within(
+        &self,
+        limit: Option<Grace>,
+        show: &(dyn Fn(&str) + Sync),
+    ) -> anyhow::Result<()> {
+        self.require_no_service()?;
+        run::stop::cluster(&self.local.data_dir, limit, show)
+    }
+
+    pub(super) fn require_no_service(&self) -> anyhow::Result<()> {
+        process::find(&self.local.data_dir)?.map_or(Ok(()), |pid| self.refuse_service(pid))
     }
 }

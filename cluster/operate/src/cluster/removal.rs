@@ -12,6 +12,7 @@ use local::service::unit::Service;
 use local::{data_dir, files, output, process};
 use run::clean::eraser::{self, Eraser};
 use run::host::sudo_user::KubeconfigCopy;
+use run::stop::Grace;
 use serde_json::Value;
 use settings::Record;
 
@@ -134,7 +135,8 @@ impl Cluster {
     fn empty(&self, further: &Merge) -> anyhow::Result<Vec<PathBuf>> {
         self.require_no_disk()?;
         let inputs = self.inputs();
-        self.stop()?;
+        // What the pods would save is deleted next.
+        self.stop_within(Some(Grace::NONE), &|_| ())?;
         // Before the files that prove whose the entries are. Damaged ones must not prevent the deletion.
         if let Err(error) = self.forget_kubeconfigs(further) {
             let error = local::output::error_text(&error);

@@ -23,7 +23,7 @@ impl Cluster {
     pub(super) fn each(
         clusters: &[Self],
         verb: &str,
-        action: fn(&Self) -> anyhow::Result<()>,
+        action: impl Fn(&Self) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let failures = Vec::from_iter(clusters.iter().filter_map(|cluster| {
             let name = cluster.title();

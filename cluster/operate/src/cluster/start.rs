@@ -103,7 +103,8 @@ impl Cluster {
         self.require_own_process()?;
         eprintln!("the settings of cluster {} change: {difference}", self.title());
         if self.local.is_running() {
-            Progress::during(format!("stopping cluster {}", self.title()), || self.stop())?;
+            let progress = Progress::start(format!("stopping cluster {}", self.title()));
+            self.stop_within(None, &|line| progress.turn_to(line))?;
         }
         self.save(&settings).map(|()| true)
     }

@@ -8,6 +8,7 @@ use local::choice::{ClusterChoice, Intent, LocalCluster};
 use local::nodes::LocalNode;
 use local::output::{self, OutputFlag};
 use run::endpoint::{self, NodeClient, NodeRequest, NodeState};
+use run::stop::{self, GraceFlags};
 
 /// Arguments of `coracle node`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -36,6 +37,8 @@ enum NodeCommand {
     Stop {
         /// Name or number of the node
         node: String,
+        #[command(flatten)]
+        grace: GraceFlags,
     },
     /// Start a stopped node, and wait until it is ready
     Start {
@@ -47,6 +50,8 @@ enum NodeCommand {
     Rm {
         /// Name or number of the node
         node: String,
+        #[command(flatten)]
+        grace: GraceFlags,
     },
     /// Run a command or a shell on an isolated node, as its root
     Exec {
@@ -108,10 +113,17 @@ pub fn run(arguments: NodeArguments) -> anyhow::Result<ExitCode> {
             (Intent::Use, NodeRequest::Add { labels: label.into_iter().collect() })
         }
         NodeCommand::Start { node } => (Intent::Use, NodeRequest::Start { node }),
-        NodeCommand::Stop { node } => (Intent::Disrupt, NodeRequest::Stop { node }),
-        NodeCommand::Rm { node } => (Intent::Disrupt, NodeRequest::Remove { node }),
+        NodeCommand::Stop { node, grace } => {
+            (Intent::Disrupt, NodeRequest::Stop { node, limit: grace.limit() })
+        }
+        NodeCommand::Rm { node, grace } => {
+            (Intent::Disrupt, NodeRequest::Remove { node, limit: grace.limit() })
+        }
     };
-    println!("{}", NodeClient::open(&running(&choice, intent)?.data_dir)?.send(&request)?);
+    let data_dir = running(&choice, intent)?.data_dir;
+    let client = NodeClient::open(&data_dir)?;
+    let show = |line: &str| output::tell(&format!("{line}; --now kills them ..."));
+    println!("{}", stop::show_progress(&data_dir, &show, || client.send(&request))?);
     Ok(ExitCode::SUCCESS)
 }
 

@@ -6,12 +6,14 @@ use anyhow::{Context, bail};
 use container_runtime::containers::leftovers::Leftover;
 use local::choice::{ClusterChoice, Intent, parse_name};
 
+use super::pods::halt_pods;
 use super::record::{self, Entry};
 use super::removal::{Removal, remove_cluster, remove_temporary, remove_traces, tags_of};
 use super::rootless;
 use super::survey::{Cluster, survey};
 use super::verdict::Verdict;
 use crate::host::runtime::block_on;
+use crate::stop::{Grace, GraceFlags};
 
 /// Flags of `coracle clean`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -22,14 +24,17 @@ pub struct Arguments {
     /// The same for the cluster of this directory [without DIR: the cluster that other commands take]
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     data_dir: Option<Option<PathBuf>>,
+    #[command(flatten)]
+    grace: GraceFlags,
 }
 
-pub fn run(Arguments { cluster, data_dir }: Arguments) -> anyhow::Result<()> {
+pub fn run(Arguments { cluster, data_dir, grace }: Arguments) -> anyhow::Result<()> {
     if cluster.is_none() && data_dir.is_none() {
         return block_on(clean_host());
     }
     let chosen = ClusterChoice { cluster, data_dir: data_dir.flatten() }.decide(Intent::Destroy)?;
-    clean_directory(&chosen.announce().data_dir)
+    let limit = grace.limit().map_or_else(Grace::from_environment, Ok)?;
+    clean_directory(&chosen.announce().data_dir, limit)
 }
 
 /// Removes what all dead clusters have left.
@@ -67,13 +72,12 @@ async fn clean_host() -> anyhow::Result<()> {
 }
 
 /// Removes what the killed cluster of a directory has left, and keeps its data.
-fn clean_directory(directory: &Path) -> anyhow::Result<()> {
+fn clean_directory(directory: &Path, limit: Grace) -> anyhow::Result<()> {
     let runtime_dir = directory.join("runtime");
     let is_data_dir = local::data_dir::exists(directory);
     let lock = is_data_dir.then(|| local::data_dir::hold(directory)).transpose()?;
     if is_data_dir {
         crate::host::rootless::enter_for_removal(&runtime_dir);
-        crate::isolated::sweep(directory);
     }
     if local::data_dir::is_temporary(directory) {
         drop(lock);
@@ -96,9 +100,17 @@ fn clean_directory(directory: &Path) -> anyhow::Result<()> {
             Entry::Free(_, lock) => Some(lock),
             Entry::Missing => None,
         };
+        if limit != Grace::NONE
+            && let Err(error) = block_on(halt_pods(&names, &runtime_dir, limit))
+        {
+            tracing::warn!("pods are stopped without their hooks and grace periods: {error:#}");
+        }
         let removal = block_on(remove_traces(&names, Some(&runtime_dir)))?;
         removed += removal.removed.len();
         report(removal)?;
+    }
+    if is_data_dir {
+        crate::isolated::sweep(directory);
     }
     if removed == 0 {
         println!("nothing to remove");

@@ -4,12 +4,11 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use container_runtime::containers::leftovers::{self, Leftover};
-use container_runtime::containers::{Containers, ContainersConfig};
-use kubelet_lite::runtime::Runtime as _;
 use local::sudo::SudoUser;
 use local::{data_dir, files};
 use network::Names;
 
+use super::pods::stop_pods;
 use super::record;
 use super::survey::Cluster;
 use super::verdict::Verdict;
@@ -17,6 +16,7 @@ use crate::host::rootless;
 use crate::host::runtime::block_on;
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::node::pod_network::PodNetwork;
+use crate::stop::Grace;
 
 /// Result of an attempt to remove a cluster's traces.
 pub struct Removal {
@@ -59,7 +59,7 @@ pub async fn remove_cluster(cluster: &Cluster) -> anyhow::Result<Removal> {
     Ok(removal)
 }
 
-/// Removes what a cluster has in the kernel. Where its data is still there, its pods are stopped in order.
+/// Removes what a cluster has in the kernel. Where its data is still there, its pods get their stop signals.
 /// The caller keeps the cluster from starting meanwhile.
 pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow::Result<Removal> {
     let network = runtime_dir.and_then(|dir| PodNetwork::read(dir).transpose());
@@ -108,7 +108,7 @@ async fn remove_pods(
         tracing::warn!(%error, "rules of Services stay on this host");
     }
     if let (Some(network), Some(runtime_dir)) = (network, runtime_dir)
-        && let Err(error) = stop_pods(&network, runtime_dir).await
+        && let Err(error) = stop_pods(&network, runtime_dir, Grace::NONE).await
     {
         tracing::warn!(%error, "pods are killed, because they cannot be stopped in order");
     }
@@ -127,18 +127,6 @@ async fn remove_pods(
         }
     };
     Ok(Removal { removed, result })
-}
-
-/// Adopts the pods of a killed cluster and stops them, as its next start and orderly end would.
-pub async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Result<()> {
-    let config = ContainersConfig::new(
-        runtime_dir,
-        network.cluster_id.clone(),
-        network.cluster_cidr,
-        network.pod_cidr,
-        std::env::current_exe()?,
-    );
-    Ok(Containers::open(config).await?.shutdown().await?)
 }
 
 /// Clusters whose runtime directory this is, or was.

@@ -10,16 +10,22 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use kubelet_lite::runtime::host::untrusted::path_of;
+use kubelet_lite::shutdown::Remaining;
 use objects::fields::text;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::messages::{LOG, NO_NODES, NODES, NodeRequest, SOCKET, STATE, State};
+use super::messages::{
+    HALT, HaltRequest, LOG, NO_NODES, NODES, NodeRequest, SOCKET, STATE, STOP, State, StopRequest,
+};
 use crate::built_in::recent::Excerpt;
 use crate::control::PREFIX;
+use crate::stop::Grace;
 
-/// For reads. A change of nodes takes as long as their pods do.
+/// For most requests. A change of nodes takes as long as their pods do.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// A busy process needs more: the signal that follows an unanswered request would hurry its stop.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The first release hangs up after this many bytes of a request. After fewer it would wait for more.
 const PADDING_BYTES: usize = 1024;
 
@@ -30,6 +36,29 @@ pub fn state(data_dir: &Path) -> anyhow::Result<State> {
 pub fn log(data_dir: &Path, from: usize) -> anyhow::Result<Excerpt> {
     read(data_dir, &format!("{LOG}?from={from}"), &json!({"Log": {"from": from}}))
 }
+
+/// Asks the process to end, and returns the limit that is in force. `None` if it takes no such request.
+pub fn stop(data_dir: &Path, request: StopRequest) -> Option<Grace> {
+    serde_json::from_value(call(data_dir, "POST", STOP, &json!(request).to_string()).ok()??).ok()
+}
+
+/// The line about the pods for which the process waits, if it does.
+pub fn stop_progress(data_dir: &Path) -> Option<String> {
+    serde_json::from_value(call(data_dir, "GET", STOP, "").ok()??).ok()
+}
+
+/// Nothing remains of a node whose process has ended, or is of an earlier release.
+pub fn halt(directory: &Path, request: &HaltRequest) -> anyhow::Result<Remaining> {
+    match call(directory, "POST", HALT, &json!(request).to_string()) {
+        Ok(Some(answer)) => Ok(serde_json::from_value(answer)?),
+        Err(error) if error.is::<TimedOut>() => Err(error),
+        Ok(None) | Err(_) => Ok(Remaining::default()),
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{}: waited for {:?}", silence(.0), TIMEOUT)]
+struct TimedOut(PathBuf);
 
 fn read<T: DeserializeOwned>(data_dir: &Path, path: &str, former: &Value) -> anyhow::Result<T> {
     Ok(serde_json::from_value(match call(data_dir, "GET", path, "")? {
@@ -75,14 +104,18 @@ fn call(data_dir: &Path, method: &str, path: &str, body: &str) -> anyhow::Result
     let request = format!(
         "{method} {PREFIX}{path} HTTP/1.0\r\ncontent-length: {length}\r\npadding: {padding}\r\n\r\n{body}"
     );
-    let exchanged =
-        connect(data_dir, SOCKET, (method == "GET").then_some(TIMEOUT)).and_then(|mut stream| {
-            stream.write_all(request.as_bytes())?;
-            stream.read_to_string(&mut answer)
-        });
+    let timeout = match (method, path) {
+        ("POST", NODES) => None,
+        ("POST", STOP) => Some(STOP_TIMEOUT),
+        _ => Some(TIMEOUT),
+    };
+    let exchanged = connect(data_dir, SOCKET, timeout).and_then(|mut stream| {
+        stream.write_all(request.as_bytes())?;
+        stream.read_to_string(&mut answer)
+    });
     match exchanged.as_ref().map_err(io::Error::kind) {
         Err(ErrorKind::ConnectionReset) => {}
-        Err(ErrorKind::WouldBlock) => bail!("{}: waited for {TIMEOUT:?}", silence(data_dir)),
+        Err(ErrorKind::WouldBlock) => bail!(TimedOut(data_dir.to_owned())),
         Err(ErrorKind::PermissionDenied) => {
             bail!("cannot reach the cluster; run the command as its user")
         }

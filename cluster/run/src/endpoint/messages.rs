@@ -3,14 +3,19 @@
 use std::collections::BTreeMap;
 
 use base::text::cut;
+use kubelet_lite::shutdown::Stage;
 use local::output::printable;
 use serde::{Deserialize, Serialize};
 use store::AlarmKind;
+
+use crate::stop::Grace;
 
 pub const SOCKET: &str = "status.sock";
 pub const STATE: &str = "/process";
 pub const LOG: &str = "/process/log";
 pub const NODES: &str = "/process/nodes";
+pub const STOP: &str = "/process/stop";
+pub const HALT: &str = "/process/halt";
 pub const NO_NODES: &str = "`coracle node` is for real nodes of `coracle up --runtime containers`, and this cluster \
     simulates its pods, is a server, or has CNI plugins or a CRI runtime; `kubectl get nodes` lists its nodes";
 /// A refusal may quote a whole object.
@@ -20,6 +25,23 @@ const MAX_FAULT_CHARS: usize = 2000;
 pub struct LogQuery {
     #[serde(default)]
     pub from: usize,
+}
+
+/// Asks a process to end. It answers with the limit that is in force.
+#[derive(Clone, Copy, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct StopRequest {
+    /// `None` for the process's own.
+    pub limit: Option<Grace>,
+    /// True if the pods of a server or an agent end too.
+    pub ends_pods: bool,
+}
+
+/// Asks a further or isolated node to stop the pods of a stage.
+#[derive(Deserialize, Serialize)]
+pub struct HaltRequest {
+    pub node: String,
+    pub stage: Stage,
 }
 
 /// A node is named by its name or its number.
@@ -33,9 +55,11 @@ pub enum NodeRequest {
     },
     Stop {
         node: String,
+        limit: Option<Grace>,
     },
     Remove {
         node: String,
+        limit: Option<Grace>,
     },
     Pause {
         node: String,
@@ -61,8 +85,8 @@ impl NodeRequest {
         match self {
             Self::Add { .. } => None,
             Self::Start { node }
-            | Self::Stop { node }
-            | Self::Remove { node }
+            | Self::Stop { node, .. }
+            | Self::Remove { node, .. }
             | Self::Pause { node }
             | Self::Resume { node }
             | Self::Cut { node }

@@ -1,4 +1,4 @@
-//! The controls of a process with a data directory: its state, its latest log lines, and its further nodes.
+//! The controls of a process with a data directory: its state, its latest log lines, its stop, and its further nodes.
 //!
 //! They are served on a socket in the directory, which only its owner reaches, and which answers without the API.
 
@@ -8,6 +8,8 @@ mod nodes;
 mod server;
 
 pub use self::client::{NodeClient, log, state};
+pub(crate) use self::client::{halt, stop, stop_progress};
 pub use self::messages::{Address, Fault, NodeRequest, NodeState, PartState, SOCKET, State};
+pub(crate) use self::messages::{HaltRequest, StopRequest};
 pub use self::nodes::{NodeControl, Order};
 pub use self::server::{Endpoint, Facts};

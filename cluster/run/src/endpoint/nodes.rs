@@ -4,9 +4,11 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::NodeRequest;
 use crate::control::Refusal;
+use crate::stop::{Grace, Stopper};
 
 pub struct Order {
     pub request: NodeRequest,
+    pub stopper: Stopper,
     reply: oneshot::Sender<anyhow::Result<String>>,
 }
 
@@ -31,10 +33,16 @@ impl NodeControl {
     }
 
     /// Returns the line for the user. A change that has begun is finished even if its client leaves.
-    pub async fn change(self, request: NodeRequest) -> Result<String, Refusal> {
+    pub async fn change(self, request: NodeRequest, stopper: Stopper) -> Result<String, Refusal> {
+        // In the queue it would wait for the very stop that it is to hurry.
+        if let NodeRequest::Stop { node, limit } | NodeRequest::Remove { node, limit } = &request
+            && *limit == Some(Grace::NONE)
+        {
+            stopper.hurry_node(node);
+        }
         let stopping = || Refusal::conflict("the cluster is stopping");
         let (reply, outcome) = oneshot::channel();
-        self.0.send(Order { request, reply }).await.map_err(|_| stopping())?;
+        self.0.send(Order { request, stopper, reply }).await.map_err(|_| stopping())?;
         Ok(outcome.await.map_err(|_| stopping())??)
     }
 }

@@ -7,20 +7,28 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::extract::{self, Query};
-use axum::routing::get;
+use axum::routing::{get, post};
 use axum::{Json, Router};
 use base::memory::Budget;
 use jiff::Timestamp;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use store::Embedded;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::messages::{Address, LOG, LogQuery, NO_NODES, NODES, PartState, SOCKET, STATE, State};
+use super::messages::{
+    Address, HALT, HaltRequest, LOG, LogQuery, NO_NODES, NODES, PartState, SOCKET, STATE, STOP,
+    State,
+};
 use super::{NodeControl, NodeState};
 use crate::built_in::recent::{Excerpt, RECENT};
 use crate::control::{Refusal, mount};
 use crate::host::socket;
+use crate::isolated::inside;
+use crate::node::shutdown::RealNodes;
+use crate::stop::Stopper;
 use crate::supervisor::Supervisor;
 use crate::up::preload::Faults;
 
@@ -34,6 +42,7 @@ pub struct Facts {
     pub store: Weak<Embedded>,
     pub memory_budget: Option<Budget>,
     pub nodes: Option<NodeControl>,
+    pub real: RealNodes,
     pub faults: Faults,
     /// Of the nodes that have processes of their own.
     pub node_states: Option<watch::Receiver<BTreeMap<String, NodeState>>>,
@@ -71,19 +80,21 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// The caller holds the directory's lock. A cluster does without the socket if its file system has none.
-    pub fn start(data_dir: &Path, supervisor: &Supervisor) -> Self {
+    pub fn start(data_dir: &Path, supervisor: &Supervisor, stopper: &Stopper) -> Self {
         let (path, facts) = (data_dir.join(SOCKET), watch::Sender::new(Facts::default()));
-        let server = Server {
+        let server = Arc::new(Server {
+            stopper: stopper.clone(),
             supervisor: supervisor.clone(),
             facts: facts.subscribe(),
             started: Timestamp::now(),
-        };
+        });
         let listener = socket::listen(&path).inspect_err(|error| {
             tracing::warn!(%error, "no {}: `coracle status` shows no components, and `coracle node` fails", path.display());
         });
-        let routes = server.routes();
+        let routes = server.clone().routes();
+        let all = mount([routes.clone(), server.stop_routes()]);
         // Not by `http_server`, whose budget of connections other clients can use up.
-        let serve = |listener| axum::serve(listener, mount([routes.clone()])).into_future();
+        let serve = |listener| axum::serve(listener, all).into_future();
         let (listener, file) = listener.ok().unzip();
         let task = listener.map(serve).map(tokio::spawn);
         Self { routes, _file: file, facts, task }
@@ -100,15 +111,17 @@ impl Drop for Endpoint {
     }
 }
 
+type Shared = extract::State<Arc<Server>>;
+
 struct Server {
+    stopper: Stopper,
     supervisor: Supervisor,
     facts: watch::Receiver<Facts>,
     started: Timestamp,
 }
 
 impl Server {
-    fn routes(self) -> Router {
-        type Shared = extract::State<Arc<Server>>;
+    fn routes(self: Arc<Self>) -> Router {
         let state = |server: Shared| async move { Json(server.state().await) };
         let log = |server: Shared, query: Query<LogQuery>| async move {
             server.log(query.from).await.map(Json)
@@ -116,13 +129,40 @@ impl Server {
         let has_nodes = |server: Shared| async move { server.nodes().map(|_| Json(())) };
         let change_nodes = |server: Shared, body: Bytes| async move {
             let request = serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
-            server.nodes()?.change(request).await.map(Json)
+            server.nodes()?.change(request, server.stopper.clone()).await.map(Json)
         };
         Router::new()
             .route(STATE, get(state))
             .route(LOG, get(log))
             .route(NODES, get(has_nodes).post(change_nodes))
-            .with_state(Arc::new(self))
+            .with_state(self)
+    }
+
+    /// These are on the socket alone: no client of the API ends a process.
+    fn stop_routes(self: Arc<Self>) -> Router {
+        let progress = |server: Shared| async move { Json(server.stopper.progress()) };
+        let stop = |server: Shared, body: Bytes| async move {
+            let request = serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
+            // Every step of a start and the process's main loop listen for the signal.
+            if server.stopper.request(request) {
+                kill(Pid::this(), Signal::SIGTERM).expect("a process may signal itself");
+            }
+            Ok::<_, Refusal>(Json(server.stopper.limit()))
+        };
+        let halt = |server: Shared, body: Bytes| async move {
+            let HaltRequest { node, stage } =
+                serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
+            let found = server.facts.borrow().real.get(&node);
+            let found =
+                found.ok_or_else(|| Refusal::not_found(format!("no node {node} runs here")))?;
+            Ok::<_, Refusal>(Json(found.advance(stage).await))
+        };
+        let routes = if inside::is_inside() {
+            Router::new().route(HALT, post(halt))
+        } else {
+            Router::new().route(STOP, get(progress).post(stop))
+        };
+        routes.with_state(self)
     }
 
     fn nodes(&self) -> Result<NodeControl, Refusal> {
@@ -194,6 +234,7 @@ mod tests {
 
     use super::*;
     use crate::endpoint::state;
+    use crate::stop::Grace;
 
     #[tokio::test]
     async fn a_part_that_has_failed_is_told_with_its_cause_also_from_a_long_path() {
@@ -202,7 +243,7 @@ mod tests {
         fs::create_dir(&directory).unwrap();
         fs::write(directory.join(SOCKET), "of a killed process").unwrap();
         let supervisor = Supervisor::default();
-        let endpoint = Endpoint::start(&directory, &supervisor);
+        let endpoint = Endpoint::start(&directory, &supervisor, &Stopper::new(Grace::NONE));
         supervisor.stage().vital("dns", async |_| Err(anyhow::anyhow!("no socket")));
         supervisor.failed().await;
 

@@ -11,6 +11,7 @@ pub struct Signals {
     terminate: Signal,
     /// Until the first stop signal: a closed terminal sends several.
     hangup: Option<Signal>,
+    skips_next: bool,
 }
 
 /// The received signal.
@@ -68,6 +69,7 @@ impl Signals {
             interrupt: install(SignalKind::interrupt())?,
             terminate: install(SignalKind::terminate())?,
             hangup: None,
+            skips_next: false,
         })
     }
 
@@ -83,7 +85,21 @@ impl Signals {
         Ok(Self { hangup, ..self })
     }
 
+    /// For a stop that no signal has begun: the first one then only asks for what is under way.
+    pub fn skip_next(&mut self) {
+        self.skips_next = true;
+    }
+
+    /// Cancel safe.
     pub async fn next(&mut self) -> StopSignal {
+        if self.skips_next {
+            self.receive().await;
+            self.skips_next = false;
+        }
+        self.receive().await
+    }
+
+    async fn receive(&mut self) -> StopSignal {
         let hangup = OptionFuture::from(self.hangup.as_mut().map(Signal::recv));
         let received = tokio::select! {
             _ = self.interrupt.recv() => StopSignal::Interrupt,

@@ -12,6 +12,7 @@ use super::init::Order;
 use super::plan::Plan;
 use crate::endpoint::{self, NodeControl, NodeState};
 use crate::node::pod_network::{self, PodNetwork};
+use crate::stop::Node;
 use crate::up::control_plane::ControlPlane;
 use crate::up::directory::DataDir;
 
@@ -110,11 +111,17 @@ impl FurtherNodes {
         self.fleet.serve(&mut self.orders).await
     }
 
-    /// The end of the cluster. With `halts`, pods get their hooks and grace periods. The roster stays as it is.
-    pub async fn stop(self, halts: bool) {
+    /// Refuses further requests of `coracle node`, and returns the nodes whose pods are to stop.
+    pub async fn begin_stop(&mut self) -> Vec<Node> {
+        self.orders.close();
+        self.fleet.nodes_to_stop().await
+    }
+
+    /// The end of the cluster. The roster stays as it is.
+    pub async fn stop(self) {
         let Self { mut fleet, orders, .. } = self;
         drop(orders);
-        fleet.halt_all(if halts { Order::Halt } else { Order::Stop }).await;
+        fleet.halt_all(Order::Stop).await;
         if let Ground::FirstNode(first) = &fleet.ground
             && let Some(stage) = first.loopback.get()
         {

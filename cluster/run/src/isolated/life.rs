@@ -31,6 +31,7 @@ use crate::host::signals::Signals;
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::{rootless, runtime};
 use crate::local_registry::LocalRegistry;
+use crate::stop::Stopper;
 use crate::supervisor::{Stage, Supervisor};
 use crate::up::announce::Announcement;
 use crate::up::directory::DataDir;
@@ -101,9 +102,10 @@ impl Life<'_> {
     async fn run(&self, roster: Roster, preload: Preload) -> anyhow::Result<()> {
         let (options, path) = (self.options, self.data_dir.path());
         let mut signals = Signals::install()?.with_hangup()?;
+        let stopper = Stopper::for_cluster(self.is_temporary())?;
         let mut parts = Parts {
             stage: self.supervisor.stage(),
-            endpoint: Endpoint::start(path, &self.supervisor),
+            endpoint: Endpoint::start(path, &self.supervisor, &stopper),
             ports: Ports::bind(options, &self.data_dir.runtime()).await?,
             registry: LocalRegistry::start(options.local_registry, path, self.supervisor.stage())?,
             copy: KubeconfigCopy::for_sudo_user(path),
@@ -115,10 +117,10 @@ impl Life<'_> {
             outcome = self.serve(&mut fleet, &parts, preload, &mut signals) => outcome,
             failure = self.supervisor.failed() => Err(failure),
         };
+        stopper.begin();
+        stopper.halt_process(&fleet.nodes_to_stop().await, &mut signals).await;
         let stop = async {
-            // As in any `up`: Ctrl-C and `down` do not wait for grace periods, and a service does.
-            let order = if notify::variable().is_some() { Order::Halt } else { Order::Stop };
-            fleet.halt_all(order).await;
+            fleet.halt_all(Order::Stop).await;
             parts.stage.stop().await;
             parts.registry.stop().await;
             parts.copy.iter().filter(|_| self.is_temporary()).for_each(KubeconfigCopy::remove);

@@ -30,6 +30,7 @@ mod plan;
 mod ports;
 mod process;
 mod root;
+mod stops;
 mod survivor;
 
 pub(crate) use self::choice::choose;

@@ -16,6 +16,7 @@ use super::init::Order;
 use super::{first_node, places};
 use crate::endpoint::{self, NodeRequest};
 use crate::node_objects::{delete_objects, mark_stopped};
+use crate::stop::{Grace, Stopper};
 
 /// A cluster without a quorum cannot record that a node has stopped.
 const MARK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,7 +27,7 @@ impl Fleet {
         loop {
             tokio::select! {
                 Some(order) = orders.recv() => {
-                    let outcome = self.perform(&order.request).await;
+                    let outcome = self.perform(&order.request, &order.stopper).await;
                     order.answer(outcome);
                 }
                 never = self.settle_rest() => match never {},
@@ -43,7 +44,11 @@ impl Fleet {
     }
 
     /// Returns the line for the user.
-    async fn perform(&mut self, request: &NodeRequest) -> anyhow::Result<String> {
+    async fn perform(
+        &mut self,
+        request: &NodeRequest,
+        stopper: &Stopper,
+    ) -> anyhow::Result<String> {
         let Some(node) = request.node() else {
             let NodeRequest::Add { labels } = request else { bail!("the request names no node") };
             return self.add(labels.clone()).await;
@@ -73,8 +78,8 @@ impl Fleet {
             NodeRequest::Locate { .. } => return Ok(self.node(number)?.process.pid.to_string()),
             NodeRequest::Start { .. } if self.running.contains_key(&number) => "runs already",
             NodeRequest::Add { .. } | NodeRequest::Start { .. } => self.start(number).await?,
-            NodeRequest::Stop { .. } => self.stop(number).await?,
-            NodeRequest::Remove { .. } => self.remove(number).await?,
+            NodeRequest::Stop { limit, .. } => self.stop(number, stopper, *limit).await?,
+            NodeRequest::Remove { limit, .. } => self.remove(number, stopper, *limit).await?,
             NodeRequest::Pause { .. } => {
                 self.set_paused(number, true).await.map(|()| "is paused")?
             }
@@ -135,7 +140,12 @@ impl Fleet {
         self.await_ready(number).await.map(|()| "is ready")
     }
 
-    async fn stop(&mut self, number: u32) -> anyhow::Result<&'static str> {
+    async fn stop(
+        &mut self,
+        number: u32,
+        stopper: &Stopper,
+        limit: Option<Grace>,
+    ) -> anyhow::Result<&'static str> {
         let name = self.roster.name(number);
         let mut control_planes = self.running.range(..=self.roster.control_planes());
         ensure!(
@@ -146,7 +156,7 @@ impl Fleet {
         if !self.running.contains_key(&number) {
             return Ok("is stopped already");
         }
-        self.halt(number).await;
+        self.shut_down(number, stopper, limit).await;
         let (admin, now) = (self.admission()?.admin, Time(jiff::Timestamp::now().as_second()));
         match tokio::time::timeout(MARK_TIMEOUT, mark_stopped(&admin, &name, now)).await {
             Ok(Ok(())) => Ok("is stopped"),
@@ -157,7 +167,12 @@ impl Fleet {
     }
 
     /// The roster changes last, so that a removal which was cut short can be repeated.
-    async fn remove(&mut self, number: u32) -> anyhow::Result<&'static str> {
+    async fn remove(
+        &mut self,
+        number: u32,
+        stopper: &Stopper,
+        limit: Option<Grace>,
+    ) -> anyhow::Result<&'static str> {
         let name = self.roster.name(number);
         ensure!(
             !self.is_control_plane(number),
@@ -165,7 +180,7 @@ impl Fleet {
         );
         self.require_api()?;
         self.set_stopped(number, true)?;
-        self.halt(number).await;
+        self.shut_down(number, stopper, limit).await;
         let admin = self.admission()?.admin;
         let deleted = within_time(async { Ok(delete_objects(&admin, &name).await?) });
         deleted.await.context("cannot delete the Node and its pods")?;

@@ -29,7 +29,7 @@ use super::tunnels::{Tunnels, api_beyond_nat};
 use crate::built_in::Board;
 use crate::built_in::ports::Exposure;
 use crate::built_in::service_proxy::ProxyPorts;
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Endpoint, Facts};
 use crate::host::signals::Signals;
 use crate::host::watch::{Addressing, HostWatch, rerun};
 use crate::isolated::inside;
@@ -39,7 +39,9 @@ use crate::node::plan::{
 };
 use crate::node::pod_network::PodNetwork;
 use crate::node::shutdown::RealNodes;
+use crate::stop::{Grace, PodFate, Stopper};
 use crate::supervisor::{Stage, Supervisor};
+use crate::up::life::StoppedAtOnce;
 
 /// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
@@ -81,9 +83,10 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
     let listener = listen(address, "--address and --port").await?;
     let supervisor = Supervisor::default();
     let tasks = supervisor.stage();
+    let stopper = Stopper::new(Grace::from_environment()?);
     // An agent's; a kubelet alone has no data directory.
-    let _endpoint = local::data_dir::exists(&options.root_dir)
-        .then(|| Endpoint::start(&options.root_dir, &supervisor));
+    let endpoint = local::data_dir::exists(&options.root_dir)
+        .then(|| Endpoint::start(&options.root_dir, &supervisor, &stopper));
     serving::health(
         &supervisor,
         &tasks,
@@ -97,32 +100,51 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
     };
     let board = Board::new(&supervisor);
     let real = RealNodes::default();
+    if let Some(endpoint) = &endpoint {
+        endpoint.tell(Facts { real: real.clone(), ..Facts::default() });
+    }
     let node = Node { options, name, host, paths, board, real, on_bound: joining.on_bound };
     tokio::select! {
         started = node.start(&tasks, listener, joined) => started?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
     }
-    let stop = async {
-        let halts = node.real.are_shutting_down().await;
-        if halts {
-            node.real.halt().await;
+    let outcome = tokio::select! {
+        signal = signals.next() => {
+            tracing::info!("received {signal}: stopping");
+            Ok(())
         }
+        failure = supervisor.failed() => Err(failure),
+    };
+    let pods = stopper.decide(true, &node.real).await;
+    if pods == PodFate::Kept {
+        tracing::info!("pods keep running");
+    } else {
+        stopper.halt_process(&node.real.all(), &mut signals).await;
+    }
+    let stop = async {
         tasks.stop().await;
-        if halts {
+        if pods != PodFate::Kept {
             crate::data_plane::end(&options.root_dir.join("runtime")).await;
         }
-        if inside::is_inside()
-            && let Err(error) = stop_pods(&options.root_dir.join("runtime")).await
-        {
-            tracing::warn!("the pods are killed with their node: {error:#}");
+        if pods == PodFate::Removed {
+            if let Err(error) = remove_rules(&options.root_dir.join("runtime")).await {
+                tracing::warn!("rules of Services stay on this host: {error:#}");
+            }
+            node.real.remove_pods().await;
         }
     };
-    supervisor.run(&mut signals, "pods keep running unless the host goes down", stop).await
+    tokio::select! {
+        () = stop => outcome,
+        signal = signals.next() => Err(StoppedAtOnce(signal).into()),
+    }
 }
 
-async fn stop_pods(runtime_dir: &std::path::Path) -> anyhow::Result<()> {
-    let Some(network) = PodNetwork::read(runtime_dir)? else { return Ok(()) };
-    crate::clean::stop_pods(&network, runtime_dir).await
+/// Has to precede the removal of the bridge, which tells whose the rules are. Those of an isolated node end with it.
+async fn remove_rules(runtime_dir: &std::path::Path) -> anyhow::Result<()> {
+    if let Some(network) = PodNetwork::read(runtime_dir)?.filter(|_| !inside::is_inside()) {
+        proxy::remove_leftovers(&network.names()).await?;
+    }
+    Ok(())
 }
 
 struct Node<'a> {

@@ -6,6 +6,7 @@ use anyhow::Context;
 use container_runtime::containers::leftovers::Shim;
 
 use super::pod_network::PodNetwork;
+use crate::stop::Grace;
 
 /// Stops pods that were started under another path, so that the kubelet starts them again: their shims
 /// could neither start containers nor record exits. The bridge goes with them.
@@ -21,7 +22,7 @@ pub async fn stop_moved_pods(runtime_dir: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     tracing::warn!("the data directory was moved while its pods ran: they are started again");
-    crate::clean::stop_pods(&network, runtime_dir)
+    crate::clean::stop_pods(&network, runtime_dir, Grace::from_environment()?)
         .await
         .context("cannot stop the pods from before the data directory was moved")
 }

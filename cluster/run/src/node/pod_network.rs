@@ -18,6 +18,7 @@ use settings::node::network::{AssignedRanges, NetworkOptions};
 
 use crate::clean;
 use crate::host::lock::HostLock;
+use crate::stop::Grace;
 
 pub const FILE: &str = "network.json";
 
@@ -185,7 +186,7 @@ impl PodNetwork {
                 former.pod_cidr,
                 self.pod_cidr
             );
-            clean::stop_pods(former, runtime_dir).await?;
+            clean::stop_pods(former, runtime_dir, Grace::from_environment()?).await?;
         }
         self.write(runtime_dir)
     }

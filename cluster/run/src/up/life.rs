@@ -32,6 +32,7 @@ use crate::host::watch::{self, Addressing};
 use crate::isolated::{FurtherNodes, inside};
 use crate::local_registry::LocalRegistry;
 use crate::node::{exposure, pod_network};
+use crate::stop::{PodFate, Stopper};
 use crate::supervisor::{Stage, Supervisor};
 
 /// The end of a cluster that did not wait for its parts.
@@ -91,6 +92,7 @@ impl Running {
             addresses,
             store: self.cluster.store.member(),
             nodes: further.map(|nodes| nodes.control.clone()),
+            real: self.nodes.real.clone(),
             faults: self.faults.clone(),
             memory_budget: Some(options.api.budget.get()),
             node_states: further.map(FurtherNodes::states),
@@ -109,7 +111,8 @@ impl Life<'_> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
         let place = inside::node_directory().unwrap_or(self.data_dir.path());
-        let endpoint = Endpoint::start(place, self.supervisor);
+        let stopper = Stopper::for_cluster(self.is_temporary())?;
+        let endpoint = Endpoint::start(place, self.supervisor, &stopper);
         let mut running = self.start(endpoint.routes.clone(), &mut signals).await?;
         endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {
@@ -117,16 +120,13 @@ impl Life<'_> {
             failure = self.supervisor.failed() => Err(failure),
         };
         // `reset` signals a server that it has just removed. Only a second signal is impatience.
-        let is_unsignalled = matches!(outcome, Ok(End::Removed));
-        let repeated = async {
-            if is_unsignalled {
-                signals.next().await;
-            }
-            signals.next().await
-        };
+        if matches!(outcome, Ok(End::Removed)) {
+            signals.skip_next();
+        }
+        let pods = self.halt_pods(&mut running.nodes, &stopper, &mut signals).await;
         tokio::select! {
-            () = self.stop(running) => outcome.map(drop),
-            signal = repeated => Err(StoppedAtOnce(signal).into()),
+            () = self.stop(running, pods) => outcome.map(drop),
+            signal = signals.next() => Err(StoppedAtOnce(signal).into()),
         }
     }
 
@@ -275,25 +275,39 @@ impl Life<'_> {
         }
     }
 
-    async fn stop(&self, running: Running) {
+    /// Comes first, while the API, DNS and Services still work for the pods.
+    async fn halt_pods(
+        &self,
+        nodes: &mut Nodes,
+        stopper: &Stopper,
+        signals: &mut Signals,
+    ) -> PodFate {
+        let pods = stopper.decide(self.role.keeps_pods(), &nodes.real).await;
+        if pods != PodFate::Kept {
+            let mut all = nodes.real.all();
+            if let Some(further) = &mut nodes.further {
+                all.extend(further.begin_stop().await);
+            }
+            stopper.halt_process(&all, signals).await;
+        }
+        pods
+    }
+
+    async fn stop(&self, running: Running, pods: PodFate) {
         let Running { cluster, mut nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
             running;
-        // An isolated node ends with its process.
-        let keeps_pods = self.role.keeps_pods() && !inside::is_inside();
-        // Ctrl-C and `down` do not wait for grace periods.
-        let halts =
-            !keeps_pods && notify::variable().is_some() || nodes.real.are_shutting_down().await;
-        let further = OptionFuture::from(nodes.further.take().map(|further| further.stop(halts)));
-        tokio::join!(further, OptionFuture::from(halts.then(|| nodes.real.halt())));
+        if let Some(further) = nodes.further.take() {
+            further.stop().await;
+        }
         put_off.stop().await;
         maintenance.stage.stop().await;
         self.role.withdraw().await;
-        if keeps_pods && !halts {
+        if pods == PodFate::Kept {
             services.detach().await;
         } else {
             services.stop().await;
         }
-        if keeps_pods {
+        if pods != PodFate::Removed {
             nodes.detach().await;
         } else {
             nodes.stop().await;

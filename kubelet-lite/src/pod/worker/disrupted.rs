@@ -17,9 +17,11 @@ use serde::{Deserialize, Serialize};
 use super::scope::Scope;
 use crate::checkpoint::{self, blocking, failed};
 use crate::eviction::REASON;
+use crate::pod::actual::Actual;
 use crate::pod::disruption::Disruption;
 use crate::pod::status::PodStatus;
 use crate::pod::types::{Pod, RestartPolicy};
+use crate::pod::{plan, runs};
 
 /// The message of an eviction whose record is empty.
 const DISK_WAS_FULL: &str = "The node was low on resource: ephemeral-storage. ";
@@ -75,6 +77,28 @@ impl Disrupted {
     }
 }
 
+/// Completes `actual` with the [`runs`] that the runtime has forgotten, and fails a task that cannot go on. After an
+/// error nothing may be started.
+pub async fn recall_runs(
+    Scope { shared, handle }: &Scope,
+    pod: &Pod,
+    actual: &mut Actual,
+) -> Result<(), checkpoint::Error> {
+    let has_ended = pod.status.is_terminal() || handle.is_gone() || handle.discards_containers();
+    if has_ended || pod.is_static || shared.provider.disk(&shared.layout).is_none() {
+        return Ok(());
+    }
+    let known = Box::pin(runs::recall(&shared.layout, pod, actual)).await?;
+    let must_fail = runs::restore(pod, actual, &known);
+    // A deletion and a deadline end the pod too, for reasons of their own.
+    let deadline = pod.status.start_time.and_then(|start| plan::deadline(pod, start));
+    let is_overdue = deadline.is_some_and(|deadline| deadline <= shared.now());
+    if must_fail && !pod.is_deleted() && !is_overdue && handle.disruption().is_none() {
+        handle.disrupt(Disruption::by_lost_sandbox());
+    }
+    Ok(())
+}
+
 async fn recall(scope: &Scope, pod: &Pod) -> Result<Option<Disruption>, checkpoint::Error> {
     let path = scope.shared.layout.eviction_record(pod.uid());
     let bytes = read(path).await?;
@@ -106,7 +130,7 @@ async fn record(
 }
 
 /// No other pod can pass for complete. A static pod has to run again, since nothing would replace it.
-fn is_task(pod: &Pod) -> bool {
+pub fn is_task(pod: &Pod) -> bool {
     pod.spec.restart_policy != RestartPolicy::Always && !pod.is_static
 }
 

@@ -22,5 +22,7 @@ mod status_writer;
 mod stops;
 mod task;
 
+pub use disrupted::is_task;
 pub use round::run;
 pub use scope::Scope;
+pub use stops::seconds_until;

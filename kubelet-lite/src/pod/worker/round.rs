@@ -8,7 +8,7 @@ use client::backoff::{Backoff, Bounds};
 use futures::FutureExt;
 use tracing::Instrument;
 
-use super::disrupted::Disrupted;
+use super::disrupted::{Disrupted, recall_runs};
 use super::resize::{Resize, Resized};
 use super::sandbox_starts::SandboxStarts;
 use super::scope::Scope;
@@ -178,7 +178,7 @@ impl Worker {
 
     async fn round(&mut self) -> Next {
         let Desired { pod, gone, references_changed } = self.scope.handle.take();
-        let actual = match self.observe(&pod).await {
+        let mut actual = match self.observe(&pod).await {
             Ok(actual) => actual,
             Err(error) => {
                 tracing::warn!(%error, "cannot read the pod's state from the runtime");
@@ -188,6 +188,13 @@ impl Worker {
         if let Err(error) = self.disrupted.follow(&self.scope, &pod).await {
             tracing::warn!(%error, "cannot tell whether the pod was evicted or shut down");
             return self.pause(RETRY_SECONDS);
+        }
+        if let Err(error) = recall_runs(&self.scope, &pod, &mut actual).await {
+            tracing::warn!(%error, "cannot tell whether the pod has run before");
+            return self.pause(RETRY_SECONDS);
+        }
+        if actual.ready_sandbox().is_some() {
+            self.stops.leave_record(&self.scope, &pod).await;
         }
         self.follow_clock();
         if references_changed {
@@ -225,6 +232,10 @@ impl Worker {
             now,
         };
         let plan = self.plan(input);
+        if plan.stage == Stage::Stopping && self.scope.handle.disruption().is_some() {
+            // A task that this plan interrupts is recorded before it gets its signal. Only a recall could fail.
+            let _ = self.disrupted.follow(&self.scope, &pod).await;
+        }
         self.stops.follow(&plan);
         let has_ended = matches!(plan.stage, Stage::Stopped | Stage::Erased);
         // Before the status says so: then the devices go to other pods.

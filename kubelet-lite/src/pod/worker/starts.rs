@@ -7,15 +7,16 @@ use client::EventType::{Normal, Warning};
 
 use super::scope::Scope;
 use super::task::Task;
-use crate::lifecycle;
 use crate::pod::actual::Actual;
 use crate::pod::backoff::BackOffs;
 use crate::pod::plan::MIN_GRACE_SECONDS;
 use crate::pod::report::WaitingReason;
+use crate::pod::runs::{Run, runs_once};
 use crate::pod::termination::START_ERROR_CODE;
 use crate::pod::types::{Container as Spec, Pod};
 use crate::provider::{PodProvider, Refusal, Retry};
 use crate::runtime::{Container, ContainerState, Sandbox};
+use crate::{checkpoint, lifecycle};
 
 /// Retry interval after a configuration error: about that of upstream's pod worker.
 const RETRY_SECONDS: i64 = 10;
@@ -164,6 +165,12 @@ impl Starts {
             created.map_err(|error| Refusal::new("CreateContainerError", error.to_string()))?;
         if profile.reports_steps {
             scope.shared.container_event(pod, &spec.name, Normal, "Created", "Container created");
+        }
+        let layout = &scope.shared.layout;
+        if runs_once(pod, spec) && scope.shared.provider.disk(layout).is_some() {
+            let run = Run { id: id.clone(), attempt, exit: None };
+            let written = checkpoint::write(layout.run_record(pod.uid(), &spec.name), &run).await;
+            written.map_err(|error| Refusal::new("CreateContainerError", error.to_string()))?;
         }
         let started = metrics.call("start_container", runtime.start_container(&id)).await;
         if let Err(error) = started {

@@ -16,6 +16,7 @@ use crate::lifecycle;
 use crate::pod::plan::{Action, Cause, MIN_GRACE_SECONDS, Plan, Stage};
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
+use crate::shutdown::StopRecord;
 
 /// Pause after a failed stop.
 const RETRY: Duration = Duration::from_secs(1);
@@ -30,9 +31,21 @@ pub struct Stops {
     tasks: JoinSet<(String, Instant)>,
     /// End of the grace period of the whole pod.
     pod_deadline: Option<Instant>,
+    has_record: bool,
 }
 
 impl Stops {
+    /// Leaves what a stop without this worker needs. The next round repeats a write that fails.
+    pub async fn leave_record(&mut self, Scope { shared, handle }: &Scope, pod: &Pod) {
+        if self.has_record || handle.is_gone() || shared.provider.disk(&shared.layout).is_none() {
+            return;
+        }
+        match Box::pin(StopRecord::write(&shared.layout, pod)).await {
+            Ok(()) => self.has_record = true,
+            Err(error) => tracing::debug!(%error, "hooks not recorded yet"),
+        }
+    }
+
     /// Begins or shortens the pod's grace period by a plan that ends the pod.
     pub fn follow(&mut self, plan: &Plan) {
         if plan.stage != Stage::Stopping {
@@ -117,7 +130,7 @@ impl Stops {
 }
 
 /// Rounded up.
-fn seconds_until(deadline: Instant) -> i64 {
+pub fn seconds_until(deadline: Instant) -> i64 {
     let left = deadline.saturating_duration_since(Instant::now());
     i64::try_from(left.as_millis().div_ceil(1000)).unwrap_or(i64::MAX)
 }
