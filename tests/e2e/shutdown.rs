@@ -1,4 +1,4 @@
-//! The stop of a service's pods at a shutdown, and their survival of any other stop. Needs root.
+//! The stop of pods with their node, and their survival of a server's restart. Needs root.
 //!
 //! A script stands in for `systemctl`. `tests/trials/hosts` has the real one.
 
@@ -9,6 +9,7 @@ use tests::Shell;
 const PRELUDE: &str = r#"
     mkdir -p /run/systemd/system hooks; touch jobs hooks/order
     printf '#!/bin/sh\n[ "$1" = list-jobs ] && cat %s/jobs\n' "$HOME" >systemctl; chmod +x systemctl
+    unset CORACLE_GRACE_PERIOD
     export KUBECONFIG=$HOME/data/admin.kubeconfig
     within() { local -; set +x; for _ in $(seq 600); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done; "$@"; }
     start() { $NODE >node.log 2>&1 </dev/null & pid=$!; within grep -E '^ready in|is registered' node.log; }
@@ -17,8 +18,8 @@ const PRELUDE: &str = r#"
     finish() {
         local code=$?
         [ $code = 0 ] || tail -n 30 ./*.log hooks/order >&2
-        set +e; kill $(jobs -p); wait
-        for directory in data agent; do coracle clean --data-dir $directory; done >/dev/null 2>&1
+        set +e; kill -9 $(jobs -p); wait
+        for directory in data agent; do coracle clean --now --data-dir $directory; done >/dev/null 2>&1
         exit $code
     }
     trap finish EXIT
@@ -50,7 +51,7 @@ fn pods(shell: &Shell) -> Value {
     ]})
 }
 
-/// `setup` sets `$NODE`. `last_stop` leads up to the stop that ends the pods, and `boot` to the next start.
+/// `setup` sets `$NODE`. `last_stop` ends the pods, and `boot` leads up to the next start.
 fn halts_in_order(setup: &str, last_stop: &str, boot: &str) {
     let shell = Shell::new();
     std::fs::write(shell.home().join("pods.json"), pods(&shell).to_string()).expect("written");
@@ -63,7 +64,6 @@ fn halts_in_order(setup: &str, last_stop: &str, boot: &str) {
         kubectl wait pods --all --for condition=Ready --timeout 120s
         kubectl exec app -c app -- /hello write /own/kept yes
         {last_stop}
-        stop
         test "$(grep -v task hooks/order | xargs)" = "app sidecar driver"
         grep task hooks/order
         test -z "$(grep -al "shim.$HOME/[da]" /proc/[0-9]*/cmdline 2>/dev/null)"
@@ -80,7 +80,7 @@ const RESTART_THEN_SHUTDOWN: &str = "
     within kubectl exec app -c app -- /hello id
     test ! -s hooks/order
     has app '{.status.containerStatuses[0].restartCount}' 0
-    echo '7 shutdown.target start waiting' >jobs";
+    echo '7 shutdown.target start waiting' >jobs; stop";
 
 #[test]
 fn a_server_stops_its_pods_in_order_at_a_shutdown_alone() {
@@ -102,12 +102,69 @@ fn an_agent_stops_its_pods_in_order_at_a_shutdown_alone() {
 
 #[test]
 fn a_task_fails_also_if_the_server_has_gone_down_first() {
-    let last_stop =
-        "echo '7 shutdown.target start waiting' >jobs; kill $server; wait $server; rm server.log";
+    let last_stop = "echo '7 shutdown.target start waiting' >jobs; kill $server; wait $server; rm server.log; stop";
     halts_in_order(AGENT, last_stop, "serve");
 }
 
+const UP: &str = "NODE='coracle up --data-dir data'";
+
 #[test]
-fn up_as_a_service_stops_its_pods_in_order_at_any_stop() {
-    halts_in_order("NODE='env NOTIFY_SOCKET=/run/none coracle up --data-dir data'", "", "");
+fn up_stops_its_pods_in_order_at_a_signal() {
+    halts_in_order(UP, "stop", "");
+}
+
+#[test]
+fn down_stops_the_pods_of_an_agent_in_order() {
+    halts_in_order(AGENT, "coracle down --data-dir agent; wait $pid", "");
+}
+
+#[test]
+fn down_stops_the_pods_of_a_killed_process_in_order() {
+    halts_in_order(UP, "kill -9 $pid; wait $pid || true; coracle down --data-dir data", "");
+}
+
+/// `steps` hurry the stop of a task on the last of so many nodes, and start that node again. Without the hurry, the stop
+/// would outlast the test.
+fn hurried_task_fails(nodes: u32, steps: &str) {
+    let spec = json!({"nodeName": format!("node-{nodes}"), "terminationGracePeriodSeconds": 3600});
+    let overrides = json!({"spec": spec});
+    Shell::new().ok(&format!(
+        r#"{PRELUDE}
+        export CORACLE_DATA_DIR=$HOME/data CORACLE_GRACE_PERIOD=3600
+        NODE='coracle up --nodes {nodes} --runtime containers --node-name node-1'
+        waits() {{ within grep 'waiting up to 3600 s for pods to stop: default/task' $1; }}
+        start
+        within kubectl get serviceaccount default
+        kubectl run task --image coracle/hello:1 --restart Never --overrides '{overrides}' -- sleep 3600 --ignore-term
+        kubectl wait pod task --for condition=Ready --timeout 120s
+        {steps}
+        within has task '{{.status.phase}} {{.status.reason}}' 'Failed Terminated'"#
+    ));
+}
+
+#[test]
+fn a_second_signal_hurries_a_stop() {
+    hurried_task_fails(1, "kill $pid; waits node.log; stop; rm node.log; start");
+}
+
+#[test]
+fn a_second_down_hurries_the_first() {
+    let steps = "coracle down 2>stop.log & first=$!; waits stop.log
+        coracle down --now; wait $first; wait $pid; rm node.log; start";
+    hurried_task_fails(1, steps);
+}
+
+#[test]
+fn a_second_node_stop_hurries_the_first() {
+    let steps = "coracle node stop node-2 2>stop.log & first=$!; waits stop.log
+        coracle node stop 2 --now; wait $first; coracle node start 2";
+    hurried_task_fails(2, steps);
+}
+
+#[test]
+fn a_task_whose_start_only_the_node_knows_does_not_run_again() {
+    let steps = r#"coracle node stop 2 --now
+        kubectl patch pod task --subresource status -p '{"status": {"phase": "Pending", "containerStatuses": null}}'
+        coracle node start 2"#;
+    hurried_task_fails(2, steps);
 }
