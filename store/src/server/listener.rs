@@ -98,6 +98,7 @@ fn serve_for(
         connections: usize::MAX,
         purpose,
         descriptors: 1,
+        head_bytes: Limits::DEFAULT.head_bytes,
         head_timeout: HEAD_TIMEOUT,
         idle_timeout: None,
         max_streams,

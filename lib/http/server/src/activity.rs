@@ -10,6 +10,8 @@ use std::time::Duration;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::Instant;
 
+use crate::heads::Exchange;
+
 /// The running requests of a connection.
 #[derive(Clone)]
 pub(crate) struct Activity(Arc<Mutex<State>>);
@@ -61,6 +63,7 @@ impl Drop for Running {
 pub(crate) struct RunningBody<B> {
     pub body: B,
     pub _running: Option<Running>,
+    pub _exchange: Option<Exchange>,
 }
 
 impl<B: Body + Unpin> Body for RunningBody<B> {

@@ -10,7 +10,7 @@
 //! Whatever a client can hold is bounded: connections, concurrent handshakes, and the time to begin
 //! a handshake, to finish it, to begin HTTP, to send the head of a request, and to be idle. Half-open
 //! HTTP/2 connections are found by pings. Connections count in the [`budget`] of the process, which
-//! other listeners use too.
+//! other listeners use too. The memory of unfinished heads is bounded for the whole process as well.
 //!
 //! The TLS configuration is looked up for each handshake, so certificates may change under a running
 //! server; a connection ends at once when its client's certificate is revoked. At an orderly stop
@@ -19,6 +19,7 @@
 mod activity;
 pub mod budget;
 mod connection;
+mod heads;
 mod limits;
 mod listener;
 mod log_limit;

@@ -19,6 +19,8 @@ pub struct Limits {
     pub purpose: Purpose,
     /// File descriptors that are counted for one connection.
     pub descriptors: usize,
+    /// Size of a request's head, and of the buffers of an HTTP/1 connection. At least 8 KiB.
+    pub head_bytes: u32,
     /// Time for the first bytes of a connection, and for the head of an HTTP/1 request.
     pub head_timeout: Duration,
     /// A connection without a running request for this time is closed; `None` keeps it.
@@ -41,6 +43,8 @@ impl Limits {
         connections: usize::MAX,
         purpose: Purpose::Api,
         descriptors: 1,
+        // As in Go: 1 MiB of headers, and some room for the rest.
+        head_bytes: (1 << 20) + 4096,
         head_timeout: Duration::from_secs(32),
         idle_timeout: Some(Duration::from_secs(90)),
         max_streams: 250,

@@ -8,6 +8,7 @@ use rustls::ServerConfig;
 use rustls::server::{Accepted, Acceptor};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use crate::heads::Metered;
 use crate::listener::Socket;
 use crate::security::Client;
 
@@ -47,7 +48,7 @@ impl std::fmt::Debug for Receptionist {
 }
 
 /// The ClientHello, and all bytes that were read for it.
-pub(crate) async fn read_hello(socket: &mut Box<dyn Socket>) -> io::Result<(Accepted, Vec<u8>)> {
+pub(crate) async fn read_hello(socket: &mut Metered) -> io::Result<(Accepted, Vec<u8>)> {
     let (mut acceptor, mut bytes) = (Acceptor::default(), Vec::new());
     loop {
         // rustls takes this much in one call, so it also has the bytes that follow the hello.

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_rustls::StartHandshake;
 
+use crate::heads::{Meter, Metered};
 use crate::listener::{Socket, Stream};
 use crate::reception::{Named, Reception, Receptionist, Relay, read_hello};
 
@@ -116,6 +117,7 @@ impl Security {
         mut stream: Stream,
         address: Option<SocketAddr>,
         handshakes: &Semaphore,
+        meter: &Meter,
     ) -> io::Result<Secured> {
         let mut client = Client { address, certificates: None, server_name: None };
         let choose = match self.reception() {
@@ -130,10 +132,11 @@ impl Security {
         // The whole ClientHello comes first, so that a client cannot hold a permit with a few bytes.
         let hello = async move {
             stream.begins_tls().await?;
-            let mut socket = stream.boxed();
-            read_hello(&mut socket).await.map(|hello| (socket, hello))
+            let mut metered = Metered { socket: stream.boxed(), meter: meter.clone() };
+            read_hello(&mut metered).await.map(|hello| (metered.socket, hello))
         };
         let (socket, (hello, read)) = timeout(HANDSHAKE_TIMEOUT, hello).await??;
+        meter.hello_arrived();
         let name = hello.client_hello().server_name().map(Arc::<str>::from);
         let named = choose(name.as_deref()).ok_or(io::ErrorKind::ConnectionReset)?;
         client.server_name = Some(name.unwrap_or_default());

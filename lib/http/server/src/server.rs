@@ -23,17 +23,15 @@ use tower::{BoxError, Service, ServiceExt};
 use crate::activity::{Activity, RunningBody};
 use crate::budget::{Room, Slot};
 use crate::connection::{ConnectionTask, Corked, PrefaceStream, Requests};
+use crate::heads::{Meter, Metered};
 use crate::limits::{Keepalive, Limits};
-use crate::listener::{Listener, Socket, Stream};
+use crate::listener::{Listener, Stream};
 use crate::log_limit::LogLimit;
 use crate::security::{Client, Secured, Security};
 use crate::upgrade::Upgrades;
 
 /// Concurrent handshakes per listener. Each costs some 50 KB and a signature.
 const MAX_HANDSHAKES: usize = 256;
-/// Size of a request's head, as in Go: 1 MiB of headers, and some room for the rest. A connection's buffer
-/// grows only with what arrives.
-const MAX_HEAD_BYTES: u32 = (1 << 20) + 4096;
 /// Headers of an HTTP/1 request. Front proxies and impersonation send one for each group of a user.
 const MAX_HEADERS: usize = 1000;
 /// Pause after a failed accept (out of file descriptors), so that the loop does not spin.
@@ -108,9 +106,12 @@ pub async fn serve_within<S, B>(
                 let server = Arc::clone(&server);
                 connections.spawn(async move {
                     let asked = Arc::new(Notify::new());
+                    let displaced = Arc::new(Notify::new());
+                    let meter = Meter::new(server.limits.head_bytes as usize, displaced.clone());
                     tokio::select! {
                         biased;
-                        () = server.connection(stream, address, head_timeout, asked.clone()) => {}
+                        () = displaced.notified() => log_displaced(&server.name, address),
+                        () = server.connection(stream, address, head_timeout, asked.clone(), meter) => {}
                         () = evicted(&slot, &asked) => {}
                     }
                 });
@@ -169,6 +170,7 @@ impl<F> Server<F> {
         address: Option<SocketAddr>,
         head_timeout: Duration,
         asked: Arc<Notify>,
+        meter: Meter,
     ) where
         F: Fn(&Client) -> S,
         S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
@@ -176,19 +178,21 @@ impl<F> Server<F> {
         S::Future: Send + 'static,
         B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
     {
-        let securing = self.security.secure(stream, address, &self.handshakes);
+        let securing = self.security.secure(stream, address, &self.handshakes, &meter);
         let Secured { socket, client, relay } = match self.stop.run_until_cancelled(securing).await
         {
             Some(Ok(secured)) => secured,
             Some(Err(error)) => return self.log_refused(&error, address),
             None => return,
         };
+        meter.secured();
         if let Some((relay, read)) = relay {
             // The server may be the one to speak first, so silence is not held against the client.
             asked.notify_one();
             self.stop.run_until_cancelled(relay(socket, read, client)).await;
             return;
         }
+        let socket = Metered { socket, meter: meter.clone() };
         let activity = self.limits.idle_timeout.map(|timeout| (Activity::new(), timeout));
         let service = (self.service)(&client);
         let counted = activity.as_ref().map(|(activity, _)| activity.clone());
@@ -197,16 +201,26 @@ impl<F> Server<F> {
         let retired = self.retired.clone();
         let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
             asked.notify_one();
-            let is_last = request.version() < Version::HTTP_2 && retired.is_cancelled();
+            let exchange = (request.version() < Version::HTTP_2).then(|| meter.begin_exchange());
+            let is_last =
+                exchange.as_ref().is_some_and(|one| one.is_last || retired.is_cancelled());
             offer_upgrade(&mut request);
             let _running = counted.as_ref().map(Activity::begin);
             let answer = service.clone().oneshot(request);
             async move {
                 let mut answer = answer.await?;
-                if is_last && answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+                if let Some(exchange) = &exchange
+                    && answer.status() == StatusCode::SWITCHING_PROTOCOLS
+                {
+                    exchange.upgrade();
+                } else if is_last {
                     answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 }
-                Ok::<_, Infallible>(answer.map(|body| RunningBody { body, _running }))
+                Ok::<_, Infallible>(answer.map(|body| RunningBody {
+                    body,
+                    _running,
+                    _exchange: exchange,
+                }))
             }
         });
         let (socket, requests) = self.transport(socket, &client, head_timeout);
@@ -264,10 +278,10 @@ impl<F> Server<F> {
 
     fn transport(
         &self,
-        socket: Box<dyn Socket>,
+        socket: Metered,
         client: &Client,
         head_timeout: Duration,
-    ) -> (Corked<PrefaceStream<Box<dyn Socket>>>, Requests) {
+    ) -> (Corked<PrefaceStream<Metered>>, Requests) {
         let socket = PrefaceStream::new(socket, head_timeout, client.server_name.is_none());
         (Corked::new(socket, self.limits.execution), Requests::new(self.limits.execution))
     }
@@ -278,13 +292,13 @@ impl<F> Server<F> {
             .http1()
             .timer(TokioTimer::new())
             .header_read_timeout(head_timeout)
-            .max_buf_size(MAX_HEAD_BYTES as usize)
+            .max_buf_size(self.limits.head_bytes as usize)
             .max_headers(MAX_HEADERS);
         let mut http2 = builder.http2();
         http2
             .timer(TokioTimer::new())
             .max_concurrent_streams(self.limits.max_streams)
-            .max_header_list_size(MAX_HEAD_BYTES)
+            .max_header_list_size(self.limits.head_bytes)
             .initial_connection_window_size(self.limits.connection_window)
             .max_pending_accept_reset_streams(self.limits.early_resets());
         if let Some(Keepalive { interval, timeout }) = self.limits.keepalive {
@@ -311,6 +325,17 @@ impl<F> Server<F> {
                 }
             }
         }
+    }
+}
+
+fn log_displaced(listener: &str, address: Option<SocketAddr>) {
+    if let Some(suppressed) = LOG_LIMIT.allows(&format!("{listener} heads")) {
+        let address = shown(address);
+        tracing::warn!(
+            suppressed,
+            listener,
+            "closing a connection from {address}: it has the oldest of too many unfinished request heads"
+        );
     }
 }
 

@@ -17,6 +17,7 @@ use tokio_util::task::TaskTracker;
 
 use super::config::NodePort;
 use super::forward::Forwarder;
+use super::heads::MAX_HEAD_BYTES;
 use super::relay::relay;
 use super::table::Greeter;
 use super::visit::{Door, Visit};
@@ -30,7 +31,12 @@ const OF_GATEWAY: &str = "of gateway";
 /// The clients of all doors leave a third of the descriptors for connections to endpoints.
 pub fn limits() -> Limits {
     let purpose = Purpose::Services;
-    Limits { connections: Room::most_descriptors(purpose) / 3 * 2, purpose, ..Limits::DEFAULT }
+    Limits {
+        connections: Room::most_descriptors(purpose) / 3 * 2,
+        purpose,
+        head_bytes: MAX_HEAD_BYTES,
+        ..Limits::DEFAULT
+    }
 }
 
 pub struct Doors {

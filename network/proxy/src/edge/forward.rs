@@ -25,6 +25,7 @@ use super::config::{Config, NodePort};
 use super::download::{Cutoff, Download};
 use super::external::Unusable;
 use super::headers::{remove_hop_by_hop, rewrite};
+use super::heads::WaitingHeads;
 use super::refusal::{
     BAD_REQUEST, DENIED, FAILED, NO_ENDPOINT, NO_ROOM, NOT_OUTSIDE, Refusal, TIMED_OUT, TOO_LARGE,
     UNRESOLVED,
@@ -55,6 +56,7 @@ pub struct Forwarder {
     pub room: Room,
     /// The connections of all doors.
     pub clients: Room,
+    pub heads: WaitingHeads,
 }
 
 /// A request on its way.
@@ -116,6 +118,7 @@ impl Forwarder {
             passwords,
             room,
             clients: super::doors::limits().room(),
+            heads: WaitingHeads::default(),
         }
     }
 
@@ -138,6 +141,7 @@ impl Forwarder {
     async fn route(self: &Arc<Self>, request: Request, visit: &Visit) -> Result<Response, Refusal> {
         let asked = Asked::of(&request, visit.scheme())?;
         let (head, body) = request.into_parts();
+        let _counted = self.heads.admit(&head)?;
         let upload = Upload::new((!body.is_end_stream()).then(|| Body::new(body)), &head.headers);
         let from = visit.origin(self.origins.as_ref()).await.ok_or(DENIED)?;
         let found = self.table.borrow().find(visit, &asked, &head)?;

@@ -114,6 +114,16 @@ async fn refusal(mut client: TcpStream, back: TcpListener) -> String {
 }
 
 #[tokio::test]
+async fn the_proxy_bounds_heads() {
+    let begun = format!("GET / HTTP/1.1\r\nhost: h\r\ncookie: {}", "x".repeat(60_000));
+    let (_client, back) = send(&format!("{begun}\r\n\r\n")).await;
+    assert!(head(&mut back.accept().await.unwrap().0).await.len() > begun.len());
+    let rest = "x".repeat((64 << 10) - begun.len());
+    let (client, back) = send(&format!("{begun}{rest}")).await;
+    assert!(refusal(client, back).await.starts_with("HTTP/1.1 431"));
+}
+
+#[tokio::test]
 async fn a_websocket_passes_with_the_true_origin_of_its_client() {
     let upgrade = "connection: upgrade, hop\r\nupgrade: websocket\r\nhop: gone\r\n\r\n";
     let request = format!("GET /a?b HTTP/1.1\r\nhost: h\r\nx-forwarded-for: gone\r\n{upgrade}");

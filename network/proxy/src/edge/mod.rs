@@ -25,6 +25,7 @@ pub(crate) mod forward;
 #[cfg(test)]
 pub(crate) mod forward_test;
 pub(crate) mod headers;
+mod heads;
 pub(crate) mod host;
 pub(crate) mod inputs;
 pub(crate) mod keys;

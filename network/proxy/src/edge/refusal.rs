@@ -25,6 +25,10 @@ pub const NO_ROOM: Refusal = (
     StatusCode::SERVICE_UNAVAILABLE,
     "the node has too many connections for its limit of open files\n",
 );
+pub const LARGE_HEADS: Refusal = (
+    StatusCode::SERVICE_UNAVAILABLE,
+    "too many requests with large headers wait for their endpoints\n",
+);
 pub const FAILED: Refusal = (StatusCode::BAD_GATEWAY, "the endpoint did not answer\n");
 pub const TIMED_OUT: Refusal =
     (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time\n");

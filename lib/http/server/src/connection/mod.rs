@@ -21,5 +21,5 @@ mod task;
 mod wakes;
 
 pub(super) use corked::Corked;
-pub(super) use preface::PrefaceStream;
+pub(super) use preface::{PREFACE, PrefaceStream};
 pub(super) use task::{ConnectionTask, Requests};

@@ -2,6 +2,7 @@
 //! next timer whenever all tasks wait, so such tests know how long something takes at least.
 
 mod clear_text;
+mod heads;
 mod tls;
 
 use std::net::SocketAddr;
