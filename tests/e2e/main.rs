@@ -7,6 +7,7 @@ mod backups;
 mod bad_input;
 mod certificates;
 mod clean;
+mod client_addresses;
 mod cluster_file;
 mod components;
 mod controller_report;

@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::link::Netlink;
 use crate::nftables::{self, Family};
-use crate::{Error, Names, firewall, forwarding, nat, netns, node_netns};
+use crate::{Error, Names, firewall, forwarding, nat, netns, node_netns, transparent};
 
 /// Interfaces and namespaces of a cluster that exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,7 +62,16 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
     note(firewall::withdraw(names));
     note(remove_policies(names));
     note(forwarding::release(names));
+    note(remove_return_path(&netlink));
     first_failure
+}
+
+/// The clusters of a host share the rules for their relays, so the last one removes them.
+fn remove_return_path(netlink: &Netlink) -> Result<(), Error> {
+    if netlink.links()?.iter().any(|link| Names::owner_of(&link.name).is_some()) {
+        return Ok(());
+    }
+    node_netns::open(transparent::remove).map_err(Error::io("remove", "the rules of relays"))
 }
 
 /// Only after the pods' interfaces, or pods would be without their policies while they end.

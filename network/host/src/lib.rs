@@ -44,6 +44,7 @@ mod program;
 pub mod route;
 mod sources;
 pub mod switch;
+pub mod transparent;
 
 pub use cidr::{choose_cluster_cidr, free_node_cidr, host_routes};
 pub use cleanup::{Leftovers, cleanup, clusters, delete_link, leftovers};

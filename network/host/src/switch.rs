@@ -36,6 +36,7 @@ impl Switch {
 
     /// Keeps packets for unassigned addresses of a range from the machine, where another cluster may have them.
     pub fn contain(self, range: Ipv4Net) -> Result<(), Error> {
+        crate::transparent::reserve(range);
         let route = route::to_link(range.into(), self.bridge, CREATE | REPLACE);
         Netlink::open()?.execute("add a route to", &range.to_string(), route)
     }

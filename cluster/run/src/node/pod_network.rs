@@ -119,6 +119,7 @@ impl PodNetwork {
             release(&chosen.names()).await;
             return Err(error).context("a dual-stack cluster needs IPv6 on this host");
         }
+        network::transparent::reserve(cluster_cidr);
         if node_netns::is_separate() {
             let started = network::egress::start(cluster_cidr).await;
             started.context("cannot connect the pods' network with the host's")?;

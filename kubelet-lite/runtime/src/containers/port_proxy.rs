@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use http_server::budget::{Purpose, Room, Slot};
-use network::{HostPort, PodPorts, Protocol, node_netns};
+use network::{HostPort, PodPorts, Protocol, node_netns, transparent};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 
@@ -90,10 +90,23 @@ async fn accept(listener: TcpListener, pod: Ipv4Addr, port: u16) {
 
 /// An error on either side closes both.
 async fn pass_on(slot: Slot, mut client: TcpStream, pod: Ipv4Addr, port: u16) -> io::Result<()> {
-    let mut server = node_netns::connect(&pod.to_string(), port).await?;
+    let mut server = match source(&client)? {
+        Some(source) => {
+            let socket = node_netns::open(move || transparent::tcp_socket(source))?;
+            socket.connect((pod, port).into()).await?
+        }
+        None => node_netns::connect(&pod.to_string(), port).await?,
+    };
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     slot.relay(&mut client, &mut server).await
+}
+
+/// The address that the pod sees, unless the client is the node itself.
+fn source(client: &TcpStream) -> io::Result<Option<Ipv4Addr>> {
+    let from = client.peer_addr()?;
+    let is_node = network::egress::origin(from, Protocol::Tcp) == client.local_addr()?.ip();
+    Ok(transparent::source(from, Protocol::Tcp).filter(|_| !is_node))
 }
 
 #[cfg(test)]

@@ -24,6 +24,6 @@ mod run;
 mod target;
 mod tcp;
 
-pub use origin::origin;
+pub use origin::{is_of_host, origin};
 pub use run::start;
 pub use target::lead_to_registry;

@@ -69,6 +69,11 @@ impl Drop for Origin {
     }
 }
 
+/// True for one of the host's own addresses, from which both its programs and relayed pods connect.
+pub fn is_of_host(address: IpAddr) -> bool {
+    local_end(address).is_some()
+}
+
 /// The address to bind a socket to if `destination` is the host's own.
 pub(super) fn local_end(destination: IpAddr) -> Option<SocketAddr> {
     let local = SocketAddr::new(destination, 0);

@@ -16,7 +16,7 @@ use super::link::{self, Link, RANGE, Sockets};
 use super::packet::{Kind, MAX_FRAME_BYTES, Packet, Unreachable};
 use super::target::Target;
 use super::tcp::Connections;
-use crate::Error;
+use crate::{Error, transparent};
 
 /// TCP connections and UDP flows of all pods together, if the process may open enough files.
 const MAX_CONNECTIONS: usize = 16_384;
@@ -30,6 +30,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Lets the pods or nodes of a separate namespace ([`crate::node_netns`]) reach what the user reaches, but for the host's
 /// loopback and the rest of their own range `cluster`. Serves until the process ends.
 pub async fn start(cluster: Ipv4Net) -> Result<(), Error> {
+    transparent::reserve(cluster);
+    transparent::reserve(RANGE);
     let sockets = link::create()?;
     let spawn = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

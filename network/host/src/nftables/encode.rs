@@ -25,6 +25,7 @@ const VERDICT_REGISTER: u32 = 0;
 const REGISTER: u32 = 8;
 const NETWORK_HEADER: u32 = 1;
 const TRANSPORT_HEADER: u32 = 2;
+const CT_MARK: u32 = 3;
 const META_MARK: u32 = 3;
 const META_OIF: u32 = 5;
 const META_IIFNAME: u32 = 6;
@@ -152,6 +153,10 @@ impl List {
                 kind.between(&[135], &[136]).payload(NETWORK_HEADER, 7, 1).is(&[255])
             }
             Term::Marked(bits) => self.meta(META_MARK).has_any(*bits),
+            Term::MarkIs(mark) => self.meta(META_MARK).is(&mark.to_ne_bytes()),
+            Term::FlowMarkIs(mark) => {
+                self.simple("ct", &[REGISTER, CT_MARK]).is(&mark.to_ne_bytes())
+            }
             Term::OneIn(count) => {
                 self.key(&[Field::Random { modulus: *count, offset: 0 }]).is(&[0; 4])
             }
@@ -161,6 +166,13 @@ impl List {
             Term::Counter => self.simple("counter", &[]),
             Term::SetMark(bits) => self.change_mark(!bits, *bits),
             Term::FlipMark(bits) => self.change_mark(!0, *bits),
+            Term::ReplaceMark(mark) => self
+                .immediate(REGISTER, &mark.to_ne_bytes())
+                .expression("meta", |it| it.numbers(2, &[META_MARK, REGISTER])),
+            // 2: key, 4: register.
+            Term::ReplaceFlowMark(mark) => self
+                .immediate(REGISTER, &mark.to_ne_bytes())
+                .expression("ct", |it| it.big(2, CT_MARK).big(4, REGISTER)),
             // Set, 3: update, 4: register, 6: milliseconds.
             Term::Remember { set, seconds } => {
                 let timeout = (u64::from(*seconds) * 1000).to_be_bytes();

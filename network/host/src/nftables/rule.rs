@@ -110,6 +110,10 @@ pub enum Term {
     NeighbourDiscovery,
     /// `meta mark & BITS != 0`
     Marked(u32),
+    /// `meta mark VALUE`
+    MarkIs(u32),
+    /// `ct mark VALUE`
+    FlowMarkIs(u32),
     /// `numgen random mod N 0`
     OneIn(u32),
     /// `KEY @SET`
@@ -124,6 +128,10 @@ pub enum Term {
     SetMark(u32),
     /// `meta mark set meta mark ^ BITS`
     FlipMark(u32),
+    /// `meta mark set VALUE`
+    ReplaceMark(u32),
+    /// `ct mark set VALUE`
+    ReplaceFlowMark(u32),
     /// `update @SET { ip saddr timeout SECONDS }`
     Remember {
         set: String,

@@ -31,6 +31,8 @@ pub enum ChainType {
     Filter,
     /// Sees only the first packet of a connection.
     Nat,
+    /// Routes an outgoing packet again if its mark has changed.
+    Route,
 }
 
 /// Collects changes until a commit. After a failed commit, the next has to begin with [`Table::reset`].
@@ -116,6 +118,7 @@ impl Table {
         let kind = match kind {
             ChainType::Filter => "filter",
             ChainType::Nat => "nat",
+            ChainType::Route => "route",
         };
         let chain = self.message(NEW_CHAIN, CREATE).string(CHAIN_NAME, name);
         let chain = chain.nested(CHAIN_HOOK, |it| it.numbers(1, &[hook as u32, priority as u32]));

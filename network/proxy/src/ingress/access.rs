@@ -65,7 +65,9 @@ impl Access {
     /// `client` is the address of the connection, never one from a header.
     pub fn admit(&self, client: IpAddr) -> Admission<'_> {
         let is_in = |list: &Vec<IpNet>| list.iter().any(|range| range.contains(&client));
-        if is_in(&self.denied) {
+        // A client whose address a relay could not pass on may be one of the denied.
+        let may_be_denied = client == network::transparent::UNKNOWN && !self.denied.is_empty();
+        if is_in(&self.denied) || may_be_denied {
             return Admission::Refused;
         }
         let is_either_enough = self.is_either_enough && !self.allowed.is_empty();
@@ -169,6 +171,16 @@ mod tests {
                     },
                 );
             assert_eq!(found.join(" "), expected, "{annotations}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_client_passes_no_address_list() {
+        for list in ["allowlist-source-range=192.168.0.0/16", "denylist-source-range=2001:db8::1"] {
+            let ingress = ingress("n", list, spec("h/"));
+            let access = Access::read(Annotations(&ingress), users).unwrap();
+            let admission = access.admit(network::transparent::UNKNOWN.into());
+            assert!(matches!(admission, Admission::Refused), "{list}");
         }
     }
 

@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::JoinSet;
 
 use super::balancer::Balancer;
-use super::relay::Relay;
+use super::relay::{Relay, Transparency};
 use crate::Settings;
 use crate::model::{Frontend, Route};
 use crate::policy::Gate;
@@ -94,7 +94,12 @@ impl Listeners {
             settings.embedding.as_ref().map_or_else(Gate::open, |cluster| cluster.gate.clone());
         let is_tcp = frontend.protocol == Protocol::Tcp;
         let room = if is_tcp { &self.connections } else { &self.flows };
-        let (relay, mut tasks) = (Relay::new(balancer, room.clone(), gate), JoinSet::new());
+        let mut relay = Relay::new(balancer, room.clone(), gate);
+        // With root, the kernel's rules take the clients on other hosts.
+        if node_netns::is_separate() && frontend.is_node_port() && frontend.address.is_ipv4() {
+            relay.transparency = Transparency::OtherHosts;
+        }
+        let mut tasks = JoinSet::new();
         for socket in sockets {
             let Some(slot) = self.sockets.try_take() else {
                 let limit = most_sockets();

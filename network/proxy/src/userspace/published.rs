@@ -6,13 +6,13 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use http_server::budget::{Purpose, Room};
-use network::Protocol;
+use network::{Protocol, node_netns, transparent};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::watch;
 
 use super::balancer::Balancer;
 use super::listeners::{MAX_SOCKETS, bind};
-use super::relay::Relay;
+use super::relay::{Relay, Transparency};
 use crate::model::{Exposure, Frontend, Policy, Route, ServicePort};
 use crate::policy::Gate;
 
@@ -38,11 +38,14 @@ impl Published {
         Self { namespace: name.map(Arc::from), ..self }
     }
 
-    /// Relays to `target` in the pods' network until it is dropped. Pods see the node as their client.
+    /// Relays to `target` in the pods' network until it is dropped. The target sees the client's address.
     pub async fn serve(self, target: SocketAddr) -> io::Result<()> {
         let mut balancer = Balancer::new(route(&[target.ip()], target.port()), None);
         // While no pod has the target, it may be this very socket.
         balancer.refused = Some(target.ip());
+        if self.namespace.is_none() && !node_netns::is_separate() {
+            transparent::ignore_relays(&self.socket)?;
+        }
         self.relay(balancer, |_| async {}).await
     }
 
@@ -70,6 +73,7 @@ impl Published {
         let slot = room.take().await;
         let mut relay = Relay::new(balancer, room, Gate::open());
         relay.namespace = self.namespace;
+        relay.transparency = Transparency::All;
         let beside = beside(relay.clone());
         match self.protocol {
             Protocol::Tcp => {

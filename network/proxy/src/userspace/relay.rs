@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use http_server::budget::{Room, Slot};
-use network::{Protocol, netns, node_netns};
+use network::{Protocol, egress, netns, node_netns, transparent};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -38,6 +38,17 @@ pub struct Relay {
     gate: Gate,
     /// The network namespace from which endpoints are reached, unless that is the pods' own.
     pub namespace: Option<Arc<str>>,
+    pub transparency: Transparency,
+}
+
+/// The clients whose address an endpoint sees in place of the node's.
+#[derive(Clone, Copy)]
+pub enum Transparency {
+    None,
+    /// Those on other hosts. The gate has judged the host's own programs and pods.
+    OtherHosts,
+    /// All but those on loopback.
+    All,
 }
 
 struct Flow {
@@ -50,7 +61,7 @@ struct Flow {
 
 /// Connects to an endpoint from the network that has the pods.
 pub async fn connect(endpoint: SocketAddr) -> io::Result<TcpStream> {
-    connect_from(None, endpoint).await
+    connect_from(None, None, endpoint).await
 }
 
 fn open_in<T: Send + 'static>(
@@ -63,16 +74,38 @@ fn open_in<T: Send + 'static>(
     }
 }
 
-async fn connect_from(namespace: Option<&str>, endpoint: SocketAddr) -> io::Result<TcpStream> {
+async fn connect_from(
+    namespace: Option<&str>,
+    source: Option<Ipv4Addr>,
+    endpoint: SocketAddr,
+) -> io::Result<TcpStream> {
     let new = if endpoint.is_ipv4() { TcpSocket::new_v4 } else { TcpSocket::new_v6 };
-    let stream = open_in(namespace, new)?.connect(endpoint).await?;
+    let socket = open_in(namespace, move || source.map_or_else(new, transparent::tcp_socket))?;
+    let stream = socket.connect(endpoint).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
 
 impl Relay {
     pub fn new(balancer: Balancer, room: Room, gate: Gate) -> Self {
-        Self { balancer: Arc::new(Mutex::new(balancer)), room, gate, namespace: None }
+        Self {
+            balancer: Arc::new(Mutex::new(balancer)),
+            room,
+            gate,
+            namespace: None,
+            transparency: Transparency::None,
+        }
+    }
+
+    /// The address to connect from for a client, unless it is the node's.
+    fn source(&self, client: SocketAddr, protocol: Protocol) -> Option<Ipv4Addr> {
+        match self.transparency {
+            Transparency::None => None,
+            Transparency::OtherHosts => {
+                transparent::source(client, protocol).filter(|_| !egress::is_of_host(client.ip()))
+            }
+            Transparency::All => transparent::source(client, protocol),
+        }
     }
 
     pub fn balancer(&self) -> MutexGuard<'_, Balancer> {
@@ -103,13 +136,16 @@ impl Relay {
         from: SocketAddr,
     ) -> io::Result<()> {
         client.set_nodelay(true)?;
+        let source = self.source(from, Protocol::Tcp);
         for _ in 0..CONNECT_ATTEMPTS {
             let Some(endpoint) = self.balancer().choose(from.ip(), Instant::now()) else { break };
             let connection = Connection::new(from, endpoint, Protocol::Tcp);
             if self.gate.allows(connection)
-                && let Ok(Ok(mut server)) =
-                    timeout(CONNECT_TIMEOUT, connect_from(self.namespace.as_deref(), endpoint))
-                        .await
+                && let Ok(Ok(mut server)) = timeout(
+                    CONNECT_TIMEOUT,
+                    connect_from(self.namespace.as_deref(), source, endpoint),
+                )
+                .await
             {
                 let copy = slot.relay(&mut client, &mut server);
                 return self
@@ -173,9 +209,10 @@ impl Relay {
         let (datagrams, queue) = mpsc::channel(FLOW_QUEUE);
         let (slot, answers) = (Arc::downgrade(&held), answers.clone());
         let namespace = self.namespace.clone();
+        let source = self.source(client, Protocol::Udp);
         tokio::spawn(async move {
             let _held = held;
-            exchange(namespace.as_deref(), endpoint, queue, |answer| {
+            exchange(namespace.as_deref(), source, endpoint, queue, |answer| {
                 _ = answers.try_send((answer, client))
             })
             .await
@@ -193,12 +230,16 @@ fn end_oldest(flows: &mut HashMap<SocketAddr, Flow>) -> Option<Arc<Slot>> {
 
 async fn exchange(
     namespace: Option<&str>,
+    source: Option<Ipv4Addr>,
     endpoint: SocketAddr,
     mut datagrams: mpsc::Receiver<Vec<u8>>,
     answer: impl Fn(Vec<u8>),
 ) -> io::Result<()> {
     let any = (Family::of(endpoint.ip()).unspecified(), 0);
-    let socket = open_in(namespace, move || std::net::UdpSocket::bind(any))?;
+    let socket = open_in(namespace, move || match source {
+        Some(source) => transparent::udp_socket(source),
+        None => std::net::UdpSocket::bind(any),
+    })?;
     socket.connect(endpoint)?;
     socket.set_nonblocking(true)?;
     let (socket, mut buffer) = (UdpSocket::from_std(socket)?, vec![0; MAX_DATAGRAM]);
