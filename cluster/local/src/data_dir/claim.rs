@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use rustix::fs::{FlockOperation, flock};
 
-use super::{Entry, FORMAT, LOCK, OnRemoval, default_path, is_lock, origin};
+use super::{Entry, FORMAT, IMAGES, LOCK, OnRemoval, default_path, is_lock, origin};
 use crate::{files, reserve};
 
 const LAYOUT: &str = "coracle data directory, layout 1\n";
@@ -31,6 +31,9 @@ const BEFORE_FIRST_START: [Entry; 10] = [
     Entry::SchedulerConf,
     Entry::Request,
 ];
+
+/// The entries of `runtime/images`.
+const IMAGE_STORE: [&str; 6] = ["blobs", "downloads", "index.json", "layers", "lock", "tmp"];
 
 /// Creates the data directory `path` if it is missing, marks it, and returns its lock. A directory that is
 /// refused stays as it is.
@@ -170,7 +173,35 @@ pub fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
         is_harmless(path, name)
             || Entry::named(name).is_some_and(|entry| BEFORE_FIRST_START.contains(&entry))
     };
-    Ok(files::names(path)?.into_iter().find(|name| !is_expected(name)))
+    match files::names(path)?.into_iter().find(|name| !is_expected(name)) {
+        Some(name) => Ok(Some(name)),
+        None => foreign_entry_in_trees(path),
+    }
+}
+
+/// A removal deletes `runtime` and `store` with all their content, and a project may have directories of these names.
+fn foreign_entry_in_trees(path: &Path) -> anyhow::Result<Option<String>> {
+    let mut trees: Vec<(&str, &[&str])> =
+        vec![(Entry::Runtime.name(), &["images"]), (IMAGES, &IMAGE_STORE)];
+    if !store::Embedded::exists_in(&store_path(path)) {
+        trees.push((Entry::Store.name(), &[]));
+    }
+    for (tree, expected) in trees {
+        // A removal follows no link.
+        if Path::new(tree)
+            .ancestors()
+            .any(|way| way != Path::new("") && path.join(way).is_symlink())
+        {
+            continue;
+        }
+        let is_foreign = |name: &String| {
+            !expected.contains(&name.as_str()) && name != Entry::LostAndFound.name()
+        };
+        if let Some(name) = files::names(&path.join(tree))?.into_iter().find(is_foreign) {
+            return Ok(Some(format!("{tree}/{name}")));
+        }
+    }
+    Ok(None)
 }
 
 /// True for an entry that is in no new cluster's way: one that a removal keeps for the next, a disk for
