@@ -45,11 +45,15 @@ impl RangeOption {
 
     /// Compares the ranges with the cluster's, and keeps them for the next start.
     pub fn confirm(&self, data_dir: &Path, server: &ApiServer) -> anyhow::Result<()> {
+        // Earlier releases let a cluster serve with the default range in place of its own. An upgrade must not stop it.
+        let has_served = self.kept.is_none() && local::data_dir::identity(data_dir).is_some();
         match (self.service_cluster_ip_range, server.other_service_ranges()) {
-            (Some(_), Some(own)) => bail!(
+            (None, Some(own)) if has_served => {
+                tracing::warn!("this cluster's Services need {FLAG} {own}")
+            }
+            (_, Some(own)) => bail!(
                 "this cluster's Services have {own}: give that to {FLAG}, or use another --data-dir"
             ),
-            (None, Some(own)) => tracing::warn!("this cluster's Services need {FLAG} {own}"),
             (Some(given), None) if Some(given) != self.kept => write(data_dir, given)?,
             (_, None) => {}
         }
