@@ -34,7 +34,10 @@ fn a_backup_holds_the_files_of_its_settings_and_those_that_they_name() {
     shell.ok(&format!("{KEYS}\n{PROJECT}\nkubectl create secret generic kept; kubectl delete secret one two; coracle down"));
     shell.refuses("mv project/token .; coracle backup first", "project/token is missing");
     shell.ok("mv token project; coracle backup - >first; coracle rm --all; rm -r project");
-    shell.ok("cat first | coracle restore - --data-dir between; coracle backup second --data-dir between; rm -r between");
+    shell.ok("cat first | coracle restore - --data-dir between; mv between moved");
+    shell.ok("coracle backup second --data-dir moved; mv moved again");
+    shell
+        .ok("coracle start --data-dir again; kubectl get secret kept; coracle rm --data-dir again");
     shell.ok("cat second | coracle backup verify -; test ! -e ./-");
 
     shell.ok("coracle up -d --cluster other --runtime hollow; coracle down other");

@@ -136,6 +136,55 @@ fn start_stop_and_delete_keep_the_settings_and_do_not_name_the_only_cluster() {
     );
 }
 
+/// Runs `coracle` with these words in the foreground until it is ready, and returns its output.
+fn run_once(shell: &Shell, words: &str) -> String {
+    shell.ok(&format!(": >log; coracle {words} >log 2>&1 </dev/null &"));
+    eventually(words, || shell.run("grep -qE '^(ready in|error)' log").succeeded());
+    shell.ok("coracle down >&2; cat log")
+}
+
+#[test]
+fn every_start_continues_the_last_one_or_names_what_it_drops() {
+    let shell = Shell::new().with_data_dir("/var/lib/coracle");
+    let flags = "coracle cluster set coracle | xargs";
+    run_once(&shell, "up --runtime none --anonymous-auth=false");
+    shell.ok("coracle up -d; coracle down");
+    let refusal = run_once(&shell, "up --memory --runtime none");
+    assert!(refusal.contains("has a persistent cluster"), "{refusal}");
+    assert_eq!(shell.ok(flags), "--anonymous-auth=false --runtime=none");
+
+    let log = run_once(&shell, "up --runtime none --tls-san a.example");
+    assert!(log.contains("drops settings of the last one: --anonymous-auth=false"), "{log}");
+    shell.ok("coracle cluster set coracle -- --history-max-age 9d");
+    let log = run_once(&shell, "up");
+    assert!(log.contains("--history-max-age=9d --runtime=none --tls-san=a.example"), "{log}");
+    shell.ok("coracle cluster set coracle --unset tls-san");
+    assert_eq!(shell.ok(flags), "--history-max-age=9d --runtime=none");
+}
+
+#[test]
+fn a_restore_names_the_settings_that_it_cannot_bring_back() {
+    let shell = Shell::new().with_data_dir("data");
+    let server = "server --runtime none --advertise-address 127.0.0.1";
+    run_once(
+        &shell,
+        &format!("{server} --service-cidr 10.43.0.0/16 --agent-token sesame-sesame-sesame"),
+    );
+    shell.ok("coracle backup all.tar.gz");
+    run_once(&shell, &format!("{server} --anonymous-auth=false"));
+    let said = shell.ok("coracle restore all.tar.gz --force 2>&1");
+    assert!(said.contains("lack --agent-token") && !said.contains("sesame"), "{said}");
+    assert!(said.contains("replaced cluster: --anonymous-auth=false"), "{said}");
+
+    shell.ok("tar xf all.tar.gz store.db; rm -r data; coracle restore store.db");
+    shell.refuses("coracle up -d --runtime none", "Services have 10.43.0.0/16");
+    shell.ok("coracle up -d --runtime none --service-cidr 10.43.0.0/16");
+    assert_eq!(
+        shell.ok("kubectl get service kubernetes -o jsonpath={.spec.clusterIP}"),
+        "10.43.0.1"
+    );
+}
+
 #[test]
 fn the_name_in_a_file_counts_unless_the_command_chooses_a_cluster() {
     let shell = Shell::new();

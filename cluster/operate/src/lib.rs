@@ -20,6 +20,7 @@ mod restore;
 mod upgrade;
 mod volumes;
 
+pub use self::backup::follow_move;
 pub use self::backup::opened::open as open_backup;
 pub use self::backup::snapshot::save as save_snapshot;
 pub use self::command::{Command, Host, run};

@@ -31,6 +31,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     );
     local::service::data_disk::check(&path)?;
     let _lock = data_dir::claim(&path)?;
+    record.warn_of_dropped(&path);
     volumes.link(&path)?;
     if preset.hardened {
         preset::close(&path)?;

@@ -3,7 +3,7 @@
 //! ```text
 //! flags ─► Given ─┐                      ┌─► Settings, with a struct for each part ─► the assembly
 //! --kube-*-arg ───┼─► resolve ─► Record ─┤
-//! files ──────────┘                      └─► settings.json ─► backup, restore, upgrade, ls, bundle
+//! files ──────────┘                      └─► settings.json ─► start, backup, restore, upgrade, ls, bundle
 //! ```
 //!
 //! A setting is one field of a part's struct. Its flag, help, field in the file and schema follow from that, and its
@@ -20,6 +20,8 @@ pub mod cluster_file;
 pub mod component_flags;
 pub mod controllers;
 pub mod documents;
+#[cfg(feature = "node")]
+mod dropped;
 pub mod flags;
 pub mod kinds;
 pub mod kubelet;
@@ -33,6 +35,7 @@ pub mod node;
 pub mod of_server;
 pub mod paths;
 mod record;
+mod recorded;
 mod role;
 pub mod scheduler;
 #[cfg(feature = "node")]
@@ -43,5 +46,6 @@ pub mod token;
 pub mod values;
 
 pub use self::record::Record;
+pub use self::recorded::Recorded;
 pub use self::role::{Given, OfRole, Role};
 pub use self::values::Values;

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use local::data_dir::Entry;
+use local::files;
 
-use crate::Record;
 use crate::kinds::Kind;
+use crate::{Record, Values};
 
 /// A path, and the item of a setting that names it.
 #[derive(Clone, Debug)]
@@ -14,6 +15,46 @@ pub struct NamedInput {
     pub index: usize,
     pub kind: Kind,
     pub path: PathBuf,
+}
+
+impl Values {
+    /// The settings that have paths below `directory`, with those as `./PATH`.
+    pub fn relative_to(&self, directory: &Path) -> Self {
+        let is_directory = |path: &&Path| *path == directory || files::is_same(path, directory);
+        let mut relative = self.clone();
+        relative.replace_paths(&|path| {
+            let top = path.ancestors().skip(1).find(is_directory).filter(|_| path.is_absolute())?;
+            let rest = path.strip_prefix(top).ok().filter(|rest| !rest.starts_with(".."))?;
+            Some(Path::new(".").join(rest))
+        });
+        relative.0.retain(|name, value| self.0.get(name) != Some(value));
+        relative
+    }
+
+    /// The reverse of [`Self::relative_to`].
+    pub fn anchored_in(mut self, directory: &Path) -> Self {
+        self.replace_paths(&|path| Some(directory.join(path.strip_prefix(".").ok()?)));
+        self
+    }
+
+    fn replace_paths(&mut self, replacement: &dyn Fn(&Path) -> Option<PathBuf>) {
+        for value in self.0.values_mut() {
+            for item in &mut value.items {
+                let start = match value.kind {
+                    Kind::Plain | Kind::Secret => continue,
+                    Kind::Program => item.find('=').map_or(0, |at| at + 1),
+                    Kind::Input
+                    | Kind::OptionalInput
+                    | Kind::Output
+                    | Kind::Directory
+                    | Kind::Image => 0,
+                };
+                if let Some(path) = replacement(Path::new(&item[start..])) {
+                    item.replace_range(start.., &path.to_string_lossy());
+                }
+            }
+        }
+    }
 }
 
 impl Record {
@@ -82,7 +123,8 @@ impl Record {
 
     /// The flags that name directories, programs and images which no backup holds.
     pub fn needs_of_host(&self) -> impl Iterator<Item = String> {
-        self.values.0.iter().filter(|(name, _)| *name != "data-dir").flat_map(|(name, value)| {
+        let is_own = |name: &str| matches!(name, "data-dir" | "volumes-dir");
+        self.values.0.iter().filter(move |(name, _)| !is_own(name)).flat_map(|(name, value)| {
             let needed = value.items.iter().filter(|item| match value.kind {
                 Kind::Directory | Kind::Program => !item.contains(Entry::Inputs.name()),
                 kind => kind == Kind::Image && !item.starts_with('/'),

@@ -1,4 +1,4 @@
-//! The resolved settings of a process, and their copy in its data directory.
+//! The resolved settings of a process.
 //!
 //! Commands that operate a cluster read this alone. It needs neither the files from which it was resolved nor
 //! those that it names, so it also serves on a host that has lost them.
@@ -10,7 +10,6 @@ use kubelet_lite::RuntimeKind;
 use local::command_line::CommandLine;
 use local::data_dir::{self, Entry};
 use local::exit::Usage;
-use local::{files, reserve};
 use serde::{Deserialize, Serialize};
 
 #[cfg(feature = "node")]
@@ -19,12 +18,11 @@ use crate::api::etcd::EtcdOptions;
 #[cfg(feature = "node")]
 use crate::cluster::Settings;
 use crate::kinds::Kind;
+use crate::recorded::Recorded;
 use crate::role::{OfRole, Role};
 #[cfg(feature = "node")]
 use crate::server::ServerSettings;
 use crate::values::Values;
-
-const FORMAT: u32 = 1;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Record {
@@ -33,26 +31,11 @@ pub struct Record {
     pub values: Values,
 }
 
-#[derive(Deserialize, Serialize)]
-struct File {
-    format: u32,
-    /// The writer. Another process that holds the directory is still starting.
-    pid: u32,
-    #[serde(flatten)]
-    record: Record,
-}
-
 impl Record {
     /// The settings of the process of a data directory, or else of the last one that was ready. `None` if an
     /// earlier release was the last to run there, and has ended.
     pub fn of_directory(path: &Path) -> anyhow::Result<Option<Self>> {
-        let name = Entry::Settings.at(path);
-        let is_current = name.exists() && !data_dir::has_stale_settings(path);
-        let file = is_current.then(|| files::read_json::<File>(&name)).transpose();
-        let file = file
-            .context("the cluster's settings are not known; its next start records them again")?;
-        let is_known = file.as_ref().is_none_or(|file| file.format == FORMAT);
-        ensure!(is_known, "{} is of a later release; use that one", name.display());
+        let file = Recorded::read(path)?;
         match data_dir::holder(path) {
             Some(pid) if file.as_ref().is_none_or(|file| file.pid != pid) => {
                 let record = Self::of_process(pid);
@@ -91,17 +74,7 @@ impl Record {
         })
     }
 
-    /// Records them for this process, with those of its variables and without secrets.
-    pub fn write(&self, path: &Path) -> anyhow::Result<()> {
-        let mut record = self.clone();
-        record.values.overlay(self.values.left_to_environment(&self.role.command()));
-        let file =
-            File { format: FORMAT, pid: std::process::id(), record: record.without_secrets() };
-        let text = serde_json::to_vec_pretty(&file)?;
-        reserve::spend_on(path, || files::write(&Entry::Settings.at(path), files::PRIVATE, &text))
-    }
-
-    fn without_secrets(mut self) -> Self {
+    pub(crate) fn without_secrets(mut self) -> Self {
         self.values.0.retain(|_, value| value.kind != Kind::Secret);
         self
     }
@@ -171,7 +144,7 @@ impl Record {
     }
 
     pub(crate) fn last_written(data_dir: &Path) -> Option<Self> {
-        Some(files::read_json::<File>(&Entry::Settings.at(data_dir)).ok()?.record)
+        Some(Recorded::parse(data_dir).ok()?.record)
     }
 
     /// The directory of the flag or its variable, or else the default.
@@ -222,10 +195,7 @@ impl Record {
 
     /// The settings for a restored directory, which has its join behind it and keeps its data.
     pub fn for_restore(mut self) -> Self {
-        // The restored volumes lie in the data directory, or where its link leads.
-        let places = ["data-dir", "volumes-dir"];
-        for name in ["server", "token-file", "replace", "memory", "ephemeral"].iter().chain(&places)
-        {
+        for name in ["server", "token-file", "replace", "memory", "ephemeral", "data-dir"] {
             self.values.take(name);
         }
         self.without_secrets()

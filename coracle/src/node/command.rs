@@ -134,6 +134,10 @@ pub fn read_small(arguments: &[OsString]) -> Option<Cli> {
 /// Runs a role. Its log starts only now, because a file may have the settings for it.
 pub fn serve(record: &Record, role: fn(&Record) -> anyhow::Result<()>) -> anyhow::Result<()> {
     run::logging::start(&record.values.part()?);
+    // The role reports a directory that cannot be chosen.
+    if let Some(data_dir) = record.data_dir().ok().filter(|_| !record.is_temporary()) {
+        operate::follow_move(&data_dir)?;
+    }
     role(record)
 }
 

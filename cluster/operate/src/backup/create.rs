@@ -10,7 +10,7 @@ use local::data_dir::{self, Entry, IMAGES, InBackup};
 use local::janitor::Scratch;
 use local::progress::Progress;
 use local::{files, node_name};
-use settings::{Record, Role};
+use settings::{Record, Recorded, Role};
 use store::snapshot::SnapshotFormat;
 
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
@@ -81,6 +81,7 @@ impl Backup {
             arguments: CommandLine(
                 [vec![record.role.name().to_owned()], record.values.words()].concat(),
             ),
+            omitted_flags: omitted_flags(path, &record),
             settings: (known.is_some() || !record.inputs().is_empty()).then_some(record),
             inputs,
             has_automatic_port: cluster.has_automatic_port(),
@@ -157,6 +158,16 @@ fn plan_volumes(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<volum
     unpacked.manifest.volumes_of_other_nodes = plan.of_other_nodes();
     unpacked.manifest.inputs.gaps.append(&mut plan.gaps);
     Ok(plan)
+}
+
+/// The names of the recorded flags that `saved` lacks. The backup holds the join token as a file.
+fn omitted_flags(path: &Path, saved: &Record) -> Vec<String> {
+    let last = Recorded::read(path).ok().flatten().unwrap_or_default();
+    let names = last.record.values.names().chain(last.secrets.iter().map(String::as_str));
+    let is_omitted = |name: &&str| {
+        !saved.values.has(name) && !matches!(*name, "data-dir" | "token" | "token-file")
+    };
+    names.filter(is_omitted).map(|name| format!("--{name}")).collect()
 }
 
 /// Stands in for the settings of a stopped cluster that only an earlier release has run.

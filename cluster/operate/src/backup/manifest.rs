@@ -40,6 +40,9 @@ pub struct Manifest {
     /// True if a start in the background has chosen the API's port, and the user has not.
     #[serde(default)]
     pub has_automatic_port: bool,
+    /// Names of the cluster's flags that `settings` leaves out.
+    #[serde(default)]
+    pub omitted_flags: Vec<String>,
     pub revision: i64,
     pub keys: i64,
     pub volumes: bool,

@@ -14,6 +14,7 @@ pub mod contents;
 mod create;
 pub mod inputs;
 pub mod manifest;
+mod moved_inputs;
 pub mod opened;
 mod references;
 mod series;
@@ -24,6 +25,7 @@ mod unpacked;
 
 pub use self::command::{Arguments, run};
 pub use self::contents::Contents;
+pub use self::moved_inputs::follow_move;
 pub use self::source::Source;
 pub use self::trial::Fault;
 pub use self::unpacked::Unpacked;

@@ -1,4 +1,4 @@
-//! The settings with which a cluster is started in the background. `cluster.json` has them as flags of `coracle up`.
+//! The settings with which a cluster is started, and the notes on their changes.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
@@ -8,21 +8,106 @@ use local::command_line::CommandLine;
 use local::exit::Usage;
 use local::files;
 use settings::kinds::Kind;
-use settings::{Record, Role, Values};
+use settings::{Record, Recorded, Role, Values};
 
+use super::chosen::{Requested, is_resumable};
 use super::named::Cluster;
 use super::saved::Saved;
 
+const PORTS: [&str; 3] = ["secure-port", "client-port", "peer-port"];
+
 impl Cluster {
+    /// The settings of a start that is given none. Every command asks here.
     pub(super) fn values(&self, saved: &Saved) -> anyhow::Result<Values> {
-        let read = Values::read(&Role::Up.command(), &saved.flags.0, Path::new("/"));
-        read.map_err(Usage::from).with_context(files::cannot("use", &self.settings_file()))
+        Ok(self.requested(saved)?.choose(self.recorded().as_ref()))
     }
 
-    /// The settings of its next start, with its directory and with the ports that they leave open. The usual
-    /// ports are for the cluster of `coracle up`.
+    /// The flags of `cluster.json`, with paths for the present place of the data directory.
+    pub(super) fn requested(&self, saved: &Saved) -> anyhow::Result<Requested> {
+        let present = &self.local.data_dir;
+        let place = saved.data_dir.clone().or_else(|| self.recorded()?.former_place);
+        let former_place = place.filter(|place| !files::is_same(place, present));
+        let parse = |flags: &CommandLine| {
+            let read = Values::read(&Role::Up.command(), &flags.0, Path::new("/"));
+            let mut values = read
+                .map_err(Usage::from)
+                .with_context(files::cannot("use", &self.settings_file()))?;
+            if let Some(former) = &former_place {
+                values.overlay(values.relative_to(former).anchored_in(present));
+            }
+            anyhow::Ok(values)
+        };
+        let mut automatic_ports = Vec::new();
+        if self.settings_file().exists() {
+            automatic_ports.extend([("secure-port", saved.port), ("secure-port", 0)]);
+        }
+        if self.has_own_directory() {
+            automatic_ports.extend(PORTS.map(|name| (name, 0)));
+        }
+        Ok(Requested {
+            flags: parse(&saved.flags)?,
+            replaced: saved.former_flags.as_ref().map(parse).transpose()?,
+            automatic_ports,
+        })
+    }
+
+    /// `None` also for a damaged record, for which the requested flags stand in.
+    fn recorded(&self) -> Option<Recorded> {
+        let mut last = Recorded::read(&self.local.data_dir).ok()??;
+        // In an earlier release's record, a setting that has a variable and was not requested has come from there.
+        if last.variables.is_none() && self.settings_file().exists() {
+            let command = Role::Up.command();
+            let flags = command.get_arguments().filter(|flag| flag.get_env().is_some());
+            last.variables =
+                Some(flags.filter_map(clap::Arg::get_long).map(str::to_owned).collect());
+        }
+        Some(last)
+    }
+
+    /// Reads `cluster.json` for a caller that will save it, and brings its flags up to date with the record.
+    pub(super) fn updated_settings(&self) -> anyhow::Result<Saved> {
+        let saved = self.settings()?;
+        let last = self.recorded();
+        let requested = self.requested(&saved)?;
+        let values = requested.choose(last.as_ref());
+        if let Some(difference) = difference(&requested.flags, &values)
+            && self.settings_file().exists()
+        {
+            eprintln!(
+                "note: the settings of cluster {} have changed since it last ran in the background: {difference}",
+                self.title()
+            );
+        }
+        let replaced = requested.replaced.as_ref().filter(|_| requested.is_pending(last.as_ref()));
+        Ok(Saved {
+            flags: saved_form(&values)?,
+            former_flags: replaced.map(saved_form).transpose()?,
+            data_dir: Some(self.local.data_dir.clone()),
+            ..saved
+        })
+    }
+
+    /// Names the recorded settings that no flag of `up` carries on: those of variables, and those of a server.
+    pub(super) fn note_dropped(&self, next: &Record) {
+        let Some(mut last) = self.recorded() else { return };
+        if is_resumable(&last) {
+            let all = last.clone();
+            last.record.values.retain(|name| all.is_from_variable(name));
+        }
+        if let Some(dropped) = last.dropped_by(next) {
+            eprintln!("note: this start drops settings of the last one: {dropped}");
+        }
+    }
+
+    /// The settings of its next start, with its directory and its ports.
     pub(super) fn record(&self, saved: &Saved) -> anyhow::Result<Record> {
-        let mut record = Record { role: Role::Up, values: self.values(saved)? };
+        self.record_with(self.values(saved)?, saved)
+    }
+
+    /// Adds the directory, and the ports that `values` leave open. The usual ports are for the cluster of
+    /// `coracle up`.
+    pub(super) fn record_with(&self, values: Values, saved: &Saved) -> anyhow::Result<Record> {
+        let mut record = Record { role: Role::Up, values };
         let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
         let last = Some(saved.port).filter(|port| *port != 0).filter(is_free);
         let any = self.has_own_directory().then_some(0);
@@ -40,8 +125,14 @@ impl Cluster {
 
     /// The given settings, or the saved ones if none of the given is about the cluster.
     pub(super) fn completed(&self, given: Values) -> anyhow::Result<Values> {
-        let mut values =
-            if are_bare(&given) { self.values(&self.settings()?)? } else { Values::default() };
+        if !are_bare(&given) {
+            return Ok(given);
+        }
+        // Without a stand-in, a damaged record would lead to a start with the defaults.
+        if self.local.exists() && !self.settings_file().exists() {
+            Recorded::read(&self.local.data_dir)?;
+        }
+        let mut values = self.values(&self.settings()?)?;
         values.overlay(given);
         Ok(values)
     }

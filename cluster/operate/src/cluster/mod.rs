@@ -1,6 +1,7 @@
 //! Clusters in the background: processes of `coracle up` with saved settings, and the commands that start,
 //! list, change, stop and delete them.
 
+mod chosen;
 mod command;
 mod down;
 mod flags;

@@ -1,4 +1,4 @@
-//! `cluster.json`: the settings that a cluster keeps between its starts.
+//! `cluster.json`: what the commands that start a cluster in the background keep about it.
 
 use std::path::{Path, PathBuf};
 
@@ -11,10 +11,12 @@ use super::kubeconfig;
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Saved {
-    /// Flags of `coracle up`.
+    /// The flags of `coracle up` that were last requested. `Cluster::values` has those that hold.
     pub flags: CommandLine,
     /// The flags before a change, until the cluster has started with the new ones.
     pub former_flags: Option<CommandLine>,
+    /// The place of the data directory to which the paths in both refer.
+    pub data_dir: Option<PathBuf>,
     /// Port of the API at the last start, so that copies of the kubeconfig stay valid.
     pub port: u16,
     /// Name of its context, if that is not the usual one.

@@ -44,12 +44,14 @@ pub fn restore(cluster: &Cluster, name: &Path) -> anyhow::Result<()> {
 impl Cluster {
     /// The recorded settings, or else those that an earlier release has saved.
     pub(crate) fn last_record(&self) -> anyhow::Result<Option<Record>> {
-        match Record::of_directory(&self.local.data_dir)? {
-            None if self.settings_file().exists() => {
-                Ok(Some(Record { role: Role::Up, values: self.values(&self.settings()?)? }))
-            }
-            recorded => Ok(recorded),
+        backup::follow_move(&self.local.data_dir)?;
+        let recorded = Record::of_directory(&self.local.data_dir)?;
+        // Earlier releases let a run with --memory replace the record of a persistent cluster.
+        let holds = |record: &Record| !record.is_temporary() || self.local.is_running();
+        if recorded.as_ref().is_some_and(holds) || !self.settings_file().exists() {
+            return Ok(recorded);
         }
+        Ok(Some(Record { role: Role::Up, values: self.values(&self.settings()?)? }))
     }
 
     /// Makes a restored cluster known by its name.
@@ -63,7 +65,7 @@ impl Cluster {
         self.settings_file().exists() && saved.is_ok_and(|values| !values.has(PORT))
     }
 
-    /// Makes a restored cluster's settings those of the next start without flags.
+    /// Withdraws the flags that were requested for the cluster that a restore has replaced.
     pub(crate) fn adopt(&self, record: &Record, manifest: &Manifest) -> anyhow::Result<()> {
         if record.role != Role::Up && !self.settings_file().exists() {
             return Ok(());
@@ -73,10 +75,17 @@ impl Cluster {
         // A damaged file must not stand in the way of a restore.
         let mut saved = self.settings().unwrap_or_default();
         // An automatic port is kept only while it is free.
-        if manifest.has_automatic_port || manifest.settings.is_none() && self.has_automatic_port() {
+        let was_automatic = self.settings_file().exists()
+            && self.requested(&saved).is_ok_and(|requested| !requested.flags.has(PORT));
+        if manifest.has_automatic_port || manifest.settings.is_none() && was_automatic {
             let port = values.take(PORT).and_then(|mut items| items.pop()?.parse().ok());
             saved.port = port.filter(|port| *port != 0).unwrap_or(saved.port);
         }
-        self.save(&Saved { flags: super::flags::saved_form(&values)?, former_flags: None, ..saved })
+        self.save(&Saved {
+            flags: super::flags::saved_form(&values)?,
+            former_flags: None,
+            data_dir: Some(self.local.data_dir.clone()),
+            ..saved
+        })
     }
 }

@@ -68,7 +68,7 @@ impl Cluster {
         let (name, start) = (self.title(), self.command("up -d"));
         ensure!(!self.exists(), "cluster {name} exists; {start} starts it");
         let settings = Saved { flags: saved_form(&flags)?, context, ..Saved::default() };
-        self.record(&settings)?.check()?;
+        self.record_with(flags, &settings)?.check()?;
         // Images and authorities may be put into a data directory before its first start.
         let was_empty = self.first_file()?.is_none();
         self.prepare()?;
@@ -93,13 +93,14 @@ impl Cluster {
     /// Saves other flags and stops the cluster, whose next start tries them. Returns false
     /// if they make no difference. The caller has the lock.
     pub(super) fn change(&self, flags: &Values) -> anyhow::Result<bool> {
-        let mut settings = self.settings()?;
-        let Some(difference) = difference(&self.values(&settings)?, flags) else {
+        let Some(difference) = difference(&self.values(&self.settings()?)?, flags) else {
             return Ok(false);
         };
+        let mut settings = self.updated_settings()?;
         let former = std::mem::replace(&mut settings.flags, saved_form(flags)?);
         settings.former_flags.get_or_insert(former);
-        self.record(&settings)?.check()?;
+        crate::backup::follow_move(&self.local.data_dir)?;
+        self.record_with(flags.clone(), &settings)?.check()?;
         self.require_own_process()?;
         eprintln!("the settings of cluster {} change: {difference}", self.title());
         if self.local.is_running() {
@@ -119,7 +120,8 @@ impl Cluster {
 
     /// Starts it unless it runs, and brings its context up to date. The caller has the lock.
     pub(super) fn start(&self, merge: &Merge, current: Current) -> anyhow::Result<Started> {
-        let (mut settings, was_running) = (self.settings()?, self.local.is_running());
+        let mut settings = self.updated_settings()?;
+        let was_running = self.local.is_running();
         if !was_running {
             self.launch(&mut settings)?;
         }
@@ -154,7 +156,9 @@ impl Cluster {
         );
         files::optional(fs::rename(log, format!("{}.1", log.display())))?;
         let mut command = process::coracle(&std::env::current_exe()?, &[]);
-        command.args(self.record(settings)?.command_line(&self.local.data_dir).0).current_dir("/");
+        let record = self.record(settings)?;
+        self.note_dropped(&record);
+        command.args(record.command_line(&self.local.data_dir).0).current_dir("/");
         let outcome = process::start(&mut command, log, &|| self.announcement().len() > 1);
         let former = settings.former_flags.take();
         let Err(error) = outcome.with_context(|| format!("cannot start cluster {name}")) else {

@@ -8,6 +8,7 @@ use local::choice::{
 };
 use local::exit::Usage;
 use local::progress::Progress;
+use local::systemd::Unit;
 use settings::cluster_file::Resolved;
 use settings::{Record, Role, Values};
 
@@ -117,13 +118,24 @@ impl Launch {
         let (mut given, plain) = (resolved.record.values.clone(), resolved.record);
         let data_dir = given.take("data-dir");
         let is_named = self.cluster.is_some() || data_dir.is_none() && is_set(CLUSTER_VARIABLE);
-        let adds_settings = are_bare(&given) && cluster.settings_file().exists();
+        let adds_settings = are_bare(&given);
         if !is_named && !adds_settings {
             return Ok(plain);
         }
-        let flags = saved_form(&cluster.completed(given)?)?;
-        let settings = Saved { flags, ..cluster.settings()? };
-        let record = cluster.record(&settings)?;
+        let saved = cluster.settings()?;
+        let values = if adds_settings && Unit::of_process(std::process::id()).is_some() {
+            // The record would bring back the flags that were removed from the unit.
+            let mut values = cluster.requested(&saved)?.flags;
+            values.overlay(given.clone());
+            values
+        } else {
+            cluster.completed(given.clone())?
+        };
+        if !is_named && values == given && !cluster.settings_file().exists() {
+            return Ok(plain);
+        }
+        let settings = Saved { flags: saved_form(&values)?, ..saved };
+        let record = cluster.record_with(values, &settings)?;
         if !cluster.exists() && cluster.has_own_directory() {
             record.check()?;
             cluster.prepare()?;
@@ -207,24 +219,23 @@ impl Start {
             );
         }
         let last = Record::of_directory(path)?;
-        if let Some(last) =
-            last.as_ref().filter(|last| last.role != Role::Up || last.is_temporary())
-        {
+        let has_saved = cluster.settings_file().exists();
+        // Earlier releases let a run with --memory replace the record of a persistent cluster.
+        let is_refused =
+            |last: &&Record| last.role != Role::Up || last.is_temporary() && !has_saved;
+        if let Some(last) = last.as_ref().filter(is_refused) {
             anyhow::bail!(
                 "{} is not a persistent `coracle up` cluster, so it cannot run in the background; start it with: coracle {}",
                 path.display(),
                 last.command_line(path)
             );
         }
-        // One that has only run in the foreground has no saved settings.
-        let has_saved = cluster.settings_file().exists();
         ensure!(
             has_saved || last.is_some() || !cluster.exists(),
             "the settings of cluster {} are not recorded; start it once with the command that created it",
             cluster.title()
         );
-        let flags = last.filter(|_| !has_saved).map(|last| last.for_restore().values);
-        Launch::default().start(cluster, flags.unwrap_or_default(), current)
+        Launch::default().start(cluster, Values::default(), current)
     }
 }
 

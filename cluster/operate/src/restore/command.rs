@@ -9,8 +9,8 @@ use local::progress::Progress;
 use local::service::unit::Service;
 use local::{files, node_name, process};
 use run::host::rootless;
-use settings::Record;
 use settings::kinds::Kind;
+use settings::{Record, Recorded};
 
 use super::part::Part;
 use super::relocate::Relocation;
@@ -177,6 +177,7 @@ fn restore_backup(
     if has_pods {
         staging.stop_pods()?;
     }
+    let replaced = Recorded::read(path).ok().flatten();
     staging.commit()?;
     cluster.adopt(&record, manifest)?;
     println!("restored {manifest}");
@@ -186,6 +187,7 @@ fn restore_backup(
              with this backup brings back those that they have lost"
         );
     }
+    note_lost_settings(replaced, &record, manifest);
     inputs::note_omissions(&record);
     for (copy, place) in &manifest.inputs.of_host {
         let copy = path.join(copy);
@@ -204,6 +206,28 @@ fn restore_backup(
         }
     }
     Ok(record)
+}
+
+/// Names the settings that the backup's cluster or the replaced one had, and the restored one lacks.
+fn note_lost_settings(replaced: Option<Recorded>, restored: &Record, manifest: &Manifest) {
+    if !manifest.omitted_flags.is_empty() {
+        eprintln!(
+            "note: the restored settings lack {}: a backup holds neither secrets nor what serves only one start; \
+             give those again that you still need",
+            manifest.omitted_flags.join(", ")
+        );
+    }
+    let Some(mut replaced) = replaced else { return };
+    // Copies replace the inputs, and a start in the background chooses free ports again.
+    let copies = restored.inputs();
+    let former = replaced.record.values.clone();
+    replaced.record.values.retain(|name| {
+        let is_free_port = name.ends_with("-port") && former.get(name) == Some("0");
+        !is_free_port && copies.iter().all(|copy| copy.setting != name)
+    });
+    if let Some(dropped) = replaced.dropped_by(restored) {
+        eprintln!("note: the backup lacks these settings of the replaced cluster: {dropped}");
+    }
 }
 
 /// Completes the new data directory. Returns its settings.

@@ -45,6 +45,17 @@ impl DataDir {
         }
         local::service::data_disk::check(&path)?;
         let lock = claim(&path)?;
+        if options.memory && has_persistent_cluster(&path) {
+            bail!(
+                "{} has a persistent cluster, whose settings and pods a run with --memory would replace; leave out \
+                 --data-dir and unset CORACLE_DATA_DIR, or leave out --memory",
+                path.display()
+            );
+        }
+        // The machine's process speaks for its isolated nodes.
+        if !inside::is_inside() {
+            options.record.warn_of_dropped(&path);
+        }
         let marker = Entry::Temporary.at(&path);
         let reaper = match temporary {
             Some(temporary) => {
@@ -107,6 +118,11 @@ impl DataDir {
     }
 }
 
+/// A cluster with an external etcd has only its identity here, and a restored snapshot only its store.
+fn has_persistent_cluster(path: &Path) -> bool {
+    local::data_dir::identity(path).is_some() || store::Embedded::exists_in(&store_path(path))
+}
+
 /// With `--memory` in a tmpfs: kubeconfig, certificates and pods still need files.
 fn temporary_directory(in_memory: bool) -> anyhow::Result<TempDir> {
     let tmpfs = Path::new("/dev/shm");
@@ -148,6 +164,17 @@ mod tests {
         let message = refusal(directory.path());
         assert!(message.contains("thesis.tex") && message.contains("--data-dir"), "{message}");
         assert_eq!(fs::read_dir(directory.path()).expect("read").count(), 1);
+    }
+
+    #[test]
+    fn foreign_files_are_refused_in_the_trees_that_a_removal_deletes() {
+        for name in ["runtime/main.go", "runtime/images/logo.png", "store/index.js"] {
+            let directory = tempfile::tempdir().expect("temporary directory");
+            let file = directory.path().join(name);
+            fs::create_dir_all(local::files::parent(&file)).expect("made");
+            fs::write(&file, "years of work").expect("written");
+            assert!(refusal(directory.path()).contains(name), "{name}");
+        }
     }
 
     #[test]

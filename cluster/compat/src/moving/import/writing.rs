@@ -54,7 +54,11 @@ pub fn perform(plan: Plan, host: &Host, starts: bool) -> anyhow::Result<()> {
     // The file of settings comes first, as the mark of an import, and the store or the certificate last.
     files::private_directory(path)?;
     data_dir::mark(path)?;
-    files::write(&Entry::Imported.at(path), files::PRIVATE, settings_file(&record).as_bytes())?;
+    files::write(
+        &Entry::Imported.at(path),
+        files::PRIVATE,
+        settings_file(&record, path).as_bytes(),
+    )?;
     if images.len() > 0 {
         let store = Store::open(data_dir::images_path(path))?;
         for (name, reason) in Progress::during("copying the images", || images.copy_into(&store))? {
@@ -99,10 +103,12 @@ pub fn perform(plan: Plan, host: &Host, starts: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A `coracle.yaml` with all settings.
-fn settings_file(record: &Record) -> String {
+/// A `coracle.yaml` with all settings. It lies in `data_dir`, so its relative paths survive a move.
+fn settings_file(record: &Record, data_dir: &Path) -> String {
+    let mut values = record.values.clone();
+    values.overlay(record.values.relative_to(data_dir));
     let flags =
-        record.values.entries().filter(|(name, ..)| *name != "data-dir").map(|(name, _, items)| {
+        values.entries().filter(|(name, ..)| *name != "data-dir").map(|(name, _, items)| {
             let value = match items {
                 [] => json!(true),
                 [only] => json!(only),
