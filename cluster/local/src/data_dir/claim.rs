@@ -114,7 +114,11 @@ pub fn images_path(path: &Path) -> PathBuf {
 
 /// The directory of `--data-dir`, or else the default one.
 pub fn or_default(given: Option<PathBuf>) -> anyhow::Result<PathBuf> {
-    given.map_or_else(default_path, Ok)
+    if let Some(path) = given {
+        return Ok(path);
+    }
+    crate::choice::confinement::refuse_default("--data-dir")?;
+    default_path()
 }
 
 fn prepare(path: &Path) -> anyhow::Result<()> {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use local::choice::{
-    CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, Intent, Places, parse_name,
+    CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, Intent, Places, confinement, parse_name,
 };
 use local::exit::Usage;
 use local::progress::Progress;
@@ -166,7 +166,10 @@ impl Launch {
         let choice = ClusterChoice { cluster: None, data_dir };
         Ok(Cluster::new(match choice.explicit()? {
             Some((local, _)) => local,
-            None => Places::of_user()?.of_up(),
+            None => {
+                confinement::refuse_default("--cluster or --data-dir")?;
+                Places::of_user()?.of_up()
+            }
         }))
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use local::data_dir::{
-    BOOTSTRAP_KUBECONFIG, Entry, LOCK, TEMPORARY_PREFIX, claim, default_path, is_temporary,
+    BOOTSTRAP_KUBECONFIG, Entry, LOCK, TEMPORARY_PREFIX, claim, is_temporary, or_default,
     runtime_path, store_path,
 };
 use settings::cluster::Settings;
@@ -33,7 +33,7 @@ impl DataDir {
                 let temporary = temporary_directory(options.memory)?;
                 (temporary.path().to_owned(), Some(temporary))
             }
-            None => (default_path()?, None),
+            None => (or_default(None)?, None),
         };
         let path = std::path::absolute(&path)
             .with_context(|| format!("cannot use data directory {}", path.display()))?;
