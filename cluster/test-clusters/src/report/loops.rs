@@ -1,7 +1,7 @@
 //! Detection of objects that are written in a loop.
 //!
-//! A run is one user's writes to one object in quick succession. It ends when an administrator changes the
-//! object, since the next write then answers the test and not the writer's own last one.
+//! A run is one user's writes to one object in quick succession, stored or not. It ends when an administrator
+//! changes the object, since the next write then answers the test and not the writer's own last one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,6 +31,8 @@ struct Run {
     writes: u64,
     fields: BTreeSet<String>,
     others: BTreeSet<String>,
+    refused: u64,
+    refusal: String,
 }
 
 impl Loops {
@@ -44,7 +46,7 @@ impl Loops {
             let fields = if change.kind == ChangeKind::Updated { &change.fields[..] } else { &[] };
             self.written(entry, kind, &change.object, fields);
         }
-        if entry.outcome == Outcome::Unchanged {
+        if entry.outcome == Outcome::Unchanged || refusal_code(entry).is_some() {
             let target = &entry.action.target;
             let object = Target { resource: target.plural().to_owned(), ..target.clone() };
             self.written(entry, kind, &object, &[]);
@@ -63,7 +65,10 @@ impl Loops {
     }
 
     fn written(&mut self, entry: &Entry, kind: UserKind, object: &Target, fields: &[Field]) {
-        if kind == UserKind::BuiltIn || object.name.is_empty() || object.is_bookkeeping() {
+        // A refused object with `generateName` never gets a name, so a controller's attempts count as one object's.
+        let is_one_object = !object.name.is_empty()
+            || (kind == UserKind::Client && entry.outcome == Outcome::Failed);
+        if kind == UserKind::BuiltIn || !is_one_object || object.is_bookkeeping() {
             return;
         }
         let user = &entry.action.user;
@@ -73,6 +78,10 @@ impl Loops {
         }
         run.last = run.last.max(entry.at);
         run.writes += 1;
+        if let Some(code) = refusal_code(entry) {
+            run.refused += 1;
+            run.refusal = format!("{code} {}", entry.message).trim_end().to_owned();
+        }
         for field in fields {
             name(&mut run.fields, &field.path);
         }
@@ -87,6 +96,8 @@ impl Loops {
                 seconds: rounded(Duration::from_secs_f64(run.last - run.first)),
                 fields: run.fields.iter().cloned().collect(),
                 others: run.others.iter().cloned().collect(),
+                refused: run.refused,
+                refusal: run.refusal.clone(),
             };
         }
     }
@@ -96,6 +107,15 @@ impl Run {
     fn goes_on(&self, now: f64) -> bool {
         now - self.last <= MAX_PAUSE
     }
+}
+
+/// The status of a write that the server has refused. It is right to repeat one that a fault has hit.
+fn refusal_code(entry: &Entry) -> Option<u16> {
+    let is_write = matches!(entry.action.verb.as_str(), "create" | "update" | "patch" | "delete");
+    let is_refused = matches!(entry.outcome, Outcome::Failed | Outcome::Denied);
+    entry
+        .code
+        .filter(|_| is_write && is_refused && entry.changes.is_empty() && entry.faults.is_empty())
 }
 
 fn name(names: &mut BTreeSet<String>, name: &str) {

@@ -149,6 +149,12 @@ pub struct Loop {
     pub fields: Vec<String>,
     /// Other users who changed the object during the run.
     pub others: Vec<String>,
+    /// Number of the writes that the server refused.
+    #[serde(default)]
+    pub refused: u64,
+    /// Code and message of the last refusal.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub refusal: String,
 }
 
 /// A right that a user needed, whether or not it had it. Without a namespace, it is needed in the whole cluster.

@@ -179,3 +179,26 @@ fn the_summary_has_denials_and_changes_and_nothing_that_steers_a_terminal() {
     ];
     assert_eq!(lines, expected);
 }
+
+#[test]
+fn refused_writes_make_a_loop_unless_a_fault_has_refused_them() {
+    for (verb, name, code, fault, is_loop) in [
+        ("create", "web", 409, None, true),
+        ("create", "", 422, None, true),
+        ("delete", "web", 404, None, true),
+        ("patch", "web", 403, None, true),
+        ("update", "web", 409, Some("conflict"), false),
+        ("get", "web", 404, None, false),
+    ] {
+        let faults = fault.into_iter().map(String::from).collect();
+        let mut refused = Exchange {
+            code,
+            faults,
+            is_denied: code == 403,
+            ..exchange(0, "controller", verb, "pods")
+        };
+        refused.request.name = name.into();
+        let text = summary(&report(vec![refused; 12]));
+        assert_eq!(text.contains(&format!("(12 refused: {code})")), is_loop, "{verb}: {text}");
+    }
+}

@@ -118,7 +118,10 @@ fn loops(report: &Report, limit: usize) -> String {
         if !found.others.is_empty() {
             fields += &format!(" (also changed by {})", found.others.join(", "));
         }
-        vec![found.user.clone(), found.target.to_string(), writes, fields]
+        if found.refused > 0 {
+            fields += &format!(" ({} refused: {})", found.refused, found.refusal);
+        }
+        vec![found.user.clone(), found.target.to_string(), writes, fields.trim_start().to_owned()]
     });
     section(
         "Objects written in a loop",

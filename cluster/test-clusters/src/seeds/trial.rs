@@ -72,6 +72,7 @@ impl Outcome {
             merged.fired.extend(other.fired);
             merged.report.denials.extend(other.report.denials);
             merged.report.refusals.extend(other.report.refusals);
+            merged.report.loops.extend(other.report.loops);
         }
         merged
             .idle

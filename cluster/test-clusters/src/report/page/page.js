@@ -99,13 +99,14 @@ function toItem(entry, index) {
   const changes = entry.changes ?? [];
   const objects = [entry, ...changes].filter((target) => target.name).map(objectText);
   const writes = changes.length > 0 || entry.outcome === "unchanged";
+  const isRefused = (entry.code ?? 0) >= 400 && ["create", "update", "patch", "delete"].includes(entry.verb);
   /** @type {Record<Tag, boolean>} */
   const is = {
     fault: entry.faults !== undefined,
     denied: entry.outcome === "denied",
     failed: entry.outcome === "failed",
     unchanged: entry.outcome === "unchanged",
-    loop: writes && objects.some((object) => looping.has(`${entry.user} ${object}`)),
+    loop: (writes || isRefused) && objects.some((object) => looping.has(`${entry.user} ${object}`)),
     change: changes.length > 0,
     read: entry.outcome === "ok" && !writes,
   };
@@ -503,7 +504,7 @@ function drawTables() {
     ...table(
       "Objects written in a loop",
       "One user wrote these again and again. A field that differs each time, such as a timestamp, starts the next round.",
-      ["User", "Object", "Writes", "Within", "Fields", "Also changed by"],
+      ["User", "Object", "Writes", "Within", "Fields", "Also changed by", "Refused"],
       report.loops.map((loop) => [
         loop.user,
         button("link", targetText(loop), () => showObject(objectText(loop))),
@@ -511,6 +512,7 @@ function drawTables() {
         duration(loop.seconds),
         loop.fields.join(", "),
         loop.others.map(shortUser).join(", "),
+        loop.refused ? `${loop.refused} times, last with ${loop.refusal}` : "",
       ]),
     ),
     ...table(

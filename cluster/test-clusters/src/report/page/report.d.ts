@@ -39,7 +39,15 @@ export interface Report {
   denials: (Action & { count: number })[];
   refusals: (Action & { code: number; count: number; message: string })[];
   unchangedWrites: (Action & { count: number })[];
-  loops: (Target & { user: string; writes: number; seconds: number; fields: string[]; others: string[] })[];
+  loops: (Target & {
+    user: string;
+    writes: number;
+    seconds: number;
+    fields: string[];
+    others: string[];
+    refused: number;
+    refusal?: string;
+  })[];
   timeline: Entry[];
   run?: {
     hasPassed: boolean;
