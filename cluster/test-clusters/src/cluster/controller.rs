@@ -71,7 +71,7 @@ impl Controller {
                 code = process.wait() => code?,
                 Some(crash) = self.crashes.recv() => {
                     self.kill().await?;
-                    self.note(None, Duration::ZERO)?;
+                    self.note(cluster, None, Duration::ZERO)?;
                     // The request is gone as a rule, with its connection.
                     crash.send(()).unwrap_or_default();
                     continue;
@@ -86,7 +86,7 @@ impl Controller {
             if started.elapsed() > LONGEST_PAUSE {
                 pause = FIRST_PAUSE;
             }
-            self.note(Some(code), pause)?;
+            self.note(cluster, Some(code), pause)?;
             on_death();
             sleep(pause).await;
             pause = LONGEST_PAUSE.min(2 * pause);
@@ -120,9 +120,15 @@ impl Controller {
         }
     }
 
-    fn note(&mut self, exit_code: Option<u8>, pause: Duration) -> anyhow::Result<()> {
+    fn note(
+        &mut self,
+        cluster: &TestCluster,
+        exit_code: Option<u8>,
+        pause: Duration,
+    ) -> anyhow::Result<()> {
         if self.ends.len() < MAX_ENDS {
             self.ends.push(End { at: SystemTime::now(), pause, exit_code });
+            cluster.running.recorder.controller_ended(pause, exit_code);
         }
         let line = match exit_code {
             Some(code) => {

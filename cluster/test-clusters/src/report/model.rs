@@ -24,6 +24,9 @@ pub struct Report {
     /// In the order in which the entries ended.
     pub timeline: Vec<Entry>,
     pub dropped: Dropped,
+    /// The ends of the controller of `--controller` during this record.
+    #[serde(default)]
+    pub downtimes: Vec<Downtime>,
     /// Only in the report of a whole command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<Run>,
@@ -270,6 +273,11 @@ impl Report {
         self.loops.retain(|row| row.user == user);
         self.permissions.retain(|row| row.user == user);
         self.timeline.retain(|row| row.action.user == user);
+    }
+
+    /// The ends of the controller. The report of a whole command also has those before a `--clear`.
+    pub(super) fn controller_ends(&self) -> &[Downtime] {
+        self.run.as_ref().map_or(&self.downtimes, |run| &run.downtimes)
     }
 
     /// On the scale of the timeline.

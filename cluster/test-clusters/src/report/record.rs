@@ -3,15 +3,15 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::loops::Loops;
 use super::model::{
-    Action, Count, Dropped, Entry, Field, Finding, Numbers, Outcome, Refused, Report, Target, User,
-    UserKind, rounded,
+    Action, Count, Downtime, Dropped, Entry, Field, Finding, Numbers, Outcome, Refused, Report,
+    Target, User, UserKind, rounded,
 };
 use super::observed::Observed;
 use super::permissions::Permissions;
@@ -33,6 +33,7 @@ pub(super) struct Record {
     unchanged: Table<Action, u64>,
     permissions: Permissions,
     loops: Loops,
+    downtimes: Vec<Downtime>,
     timeline: VecDeque<Entry>,
     timeline_bytes: usize,
     dropped_entries: u64,
@@ -49,6 +50,7 @@ impl Record {
             unchanged: Table::default(),
             permissions: Permissions::default(),
             loops: Loops::default(),
+            downtimes: Vec::new(),
             timeline: VecDeque::new(),
             timeline_bytes: 0,
             dropped_entries: 0,
@@ -106,6 +108,11 @@ impl Record {
         }
     }
 
+    pub fn add_downtime(&mut self, at: SystemTime, pause: Duration, exit_code: Option<u8>) {
+        let at = self.seconds_until(at);
+        self.downtimes.push(Downtime { at, seconds: pause.as_secs_f64(), exit_code });
+    }
+
     fn seconds_until(&self, time: SystemTime) -> f64 {
         rounded(time.duration_since(self.since).unwrap_or_default())
     }
@@ -154,6 +161,7 @@ impl Record {
                 .collect(),
             denials: findings(&self.denials),
             refusals: self.refusals(),
+            downtimes: self.downtimes.clone(),
             run: None,
             unchanged_writes: findings(&self.unchanged),
             loops,

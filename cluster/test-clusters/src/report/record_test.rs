@@ -1,9 +1,8 @@
-use std::time::Duration;
-
 use apiserver::intercept::{Check, Exchange, Request, Write};
 use bytes::Bytes;
 use serde_json::json;
 
+use super::super::model::Run;
 use super::super::text::{summary, whole};
 use super::*;
 
@@ -201,4 +200,21 @@ fn refused_writes_make_a_loop_unless_a_fault_has_refused_them() {
         let text = summary(&report(vec![refused; 12]));
         assert_eq!(text.contains(&format!("(12 refused: {code})")), is_loop, "{verb}: {text}");
     }
+}
+
+#[test]
+fn the_texts_tell_the_restarts_of_the_controller() {
+    let mut record = Record::new(START);
+    record.add_downtime(START, Duration::ZERO, Some(77));
+    let mut report = record.report(START);
+    assert!(summary(&report).contains("ended with code 77"));
+    let downtimes = std::mem::take(&mut report.downtimes);
+    report.run = Some(Run {
+        downtimes,
+        verdict: "Passed".into(),
+        controller_log: "panic".into(),
+        ..Run::default()
+    });
+    let text = whole(&report);
+    assert!(["code 77", "Passed", "panic"].iter().all(|part| text.contains(part)), "{text}");
 }

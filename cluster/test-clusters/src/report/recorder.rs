@@ -82,6 +82,11 @@ impl Recorder {
         });
     }
 
+    /// Notes that the controller has just ended, and starts again after `pause`. The caller bounds the number.
+    pub fn controller_ended(&self, pause: Duration, exit_code: Option<u8>) {
+        self.record().add_downtime(SystemTime::now(), pause, exit_code);
+    }
+
     pub fn routes(&self) -> Router {
         Router::new()
             .route("/report", get(|State(this): State<Self>| async move { Json(this.report()) }))

@@ -16,6 +16,8 @@ const VALUE_CHARS: usize = 40;
 pub(super) fn whole(report: &Report) -> String {
     let sections = [
         totals(report),
+        verdict(report),
+        restarts(report, ROWS),
         requests(report),
         denials(report, ROWS),
         refusals(report, ROWS),
@@ -23,6 +25,7 @@ pub(super) fn whole(report: &Report) -> String {
         findings("Writes that changed nothing", &report.unchanged_writes, ROWS),
         faults(report, ROWS),
         changes(report, ROWS),
+        controller_log(report),
     ];
     join(sections)
 }
@@ -30,7 +33,8 @@ pub(super) fn whole(report: &Report) -> String {
 /// Prints the likeliest causes of a command's failure on standard error, if the cluster saw any.
 pub fn print_summary(report: &Report) {
     let summary = summary(report);
-    let was_used = report.users.iter().any(|user| user.kind != UserKind::BuiltIn);
+    let was_used = report.users.iter().any(|user| user.kind != UserKind::BuiltIn)
+        || !report.controller_ends().is_empty();
     if was_used && !summary.is_empty() {
         eprint!("\ncoracle: the command failed. This is what its cluster saw:\n\n{summary}");
     }
@@ -38,6 +42,7 @@ pub fn print_summary(report: &Report) {
 
 pub(super) fn summary(report: &Report) -> String {
     join([
+        restarts(report, SUMMARY_ROWS),
         denials(report, SUMMARY_ROWS),
         refusals(report, SUMMARY_ROWS),
         loops(report, SUMMARY_ROWS),
@@ -57,6 +62,36 @@ fn totals(report: &Report) -> String {
     let mut text = format!("Requests in {:.1} s: {all}{own}\n", report.seconds);
     for sentence in report.dropped.sentences() {
         text += &format!("{sentence}\n");
+    }
+    text
+}
+
+fn verdict(report: &Report) -> String {
+    let Some(run) = &report.run else { return String::new() };
+    line(&run.verdict) + &line(&format!("  {}", run.command))
+}
+
+fn restarts(report: &Report, limit: usize) -> String {
+    let rows = report.controller_ends().iter().map(|end| {
+        let cause = match end.exit_code {
+            Some(code) => format!("ended with code {code}"),
+            None => "killed by a fault".to_owned(),
+        };
+        vec![format!("{:.3}s", end.at), cause]
+    });
+    section("Restarts of the controller", &["TIME", "CAUSE"], rows.collect(), limit)
+}
+
+/// Only where the log may explain something: after a failure or a restart.
+fn controller_log(report: &Report) -> String {
+    let Some(run) = &report.run else { return String::new() };
+    let lines: Vec<_> = run.controller_log.lines().collect();
+    if lines.is_empty() || (run.has_passed && run.downtimes.is_empty()) {
+        return String::new();
+    }
+    let mut text = "End of the controller's log\n".to_owned();
+    for logged in &lines[lines.len().saturating_sub(ROWS)..] {
+        text += &line(&format!("  {logged}"));
     }
     text
 }

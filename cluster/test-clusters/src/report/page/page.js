@@ -384,7 +384,7 @@ function drawChart() {
   const { x, left } = scale();
   pen.fillStyle = colour("denied");
   pen.globalAlpha = 0.25;
-  for (const { at, seconds } of report.run?.downtimes ?? []) {
+  for (const { at, seconds } of report.run?.downtimes ?? report.downtimes ?? []) {
     const [from, to] = [Math.max(left, x(at)), x(at + seconds) + 3];
     if (to > from) pen.fillRect(from, 0, to - from, height);
   }

@@ -31,6 +31,12 @@ export interface Entry extends Action {
   facts?: [string, string][];
 }
 
+export interface Downtime {
+  at: number;
+  seconds: number;
+  exitCode: number | null;
+}
+
 export interface Report {
   since: string;
   seconds: number;
@@ -49,11 +55,12 @@ export interface Report {
     refusal?: string;
   })[];
   timeline: Entry[];
+  downtimes?: Downtime[];
   run?: {
     hasPassed: boolean;
     verdict: string;
     command: string;
-    downtimes: { at: number; seconds: number; exitCode: number | null }[];
+    downtimes: Downtime[];
     controllerLog: string;
   };
 }
