@@ -141,6 +141,8 @@ pub struct Exchange {
     /// The message of an error.
     pub message: String,
     pub checks: Vec<Check>,
+    /// For the write of a binding, the role that it names, if that exists.
+    pub bound_role: Option<serde_json::Value>,
     /// True if authorization refused the request.
     pub is_denied: bool,
     /// The texts of [`note_fault`].
@@ -169,6 +171,7 @@ impl Drop for Recording {
             writes: std::mem::take(&mut exchange.writes),
             message: std::mem::take(&mut exchange.message),
             checks: std::mem::take(&mut exchange.checks),
+            bound_role: exchange.bound_role.take(),
             faults: std::mem::take(&mut exchange.faults),
             took: self.begun.elapsed(),
             ..*exchange
@@ -193,6 +196,7 @@ pub(crate) async fn observe<B>(
         code: CLIENT_LEFT,
         message: String::new(),
         checks: Vec::new(),
+        bound_role: None,
         is_denied: false,
         faults: Vec::new(),
         changed_nothing: false,

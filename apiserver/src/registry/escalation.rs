@@ -7,6 +7,7 @@ use objects::fields::{has, text};
 use resources::Status;
 use serde_json::Value;
 
+use crate::intercept;
 use crate::permission::coverage::{MAX_PERMISSIONS, count, uncovered};
 use crate::permission::rule::{GROUP, Rule};
 use crate::permission::{Authorizer, MASTERS, joined};
@@ -21,6 +22,14 @@ pub fn check_grant(
     object: &Value,
     old: Option<&Value>,
 ) -> Result<(), Status> {
+    if scope.kind.row.group == GROUP && scope.kind.row.plural.ends_with("bindings") {
+        // Also for a user who is not checked: the observer works out what a lesser one would need.
+        intercept::note(|exchange| {
+            let (plural, name) = role_of(object);
+            exchange.bound_role =
+                registry.cached(GROUP, plural, scope.namespace, name).ok().flatten();
+        });
+    }
     if scope.kind.row.group != GROUP
         || scope.identity.is_in(MASTERS)
         || old.is_some_and(|old| without_ownership(old) == without_ownership(object))
@@ -43,6 +52,12 @@ pub fn check_grant(
     Ok(())
 }
 
+/// The resource and the name of the role that a binding grants.
+fn role_of(binding: &Value) -> (&'static str, &str) {
+    let plural = if text(binding, "roleRef.kind") == "Role" { "roles" } else { "clusterroles" };
+    (plural, text(binding, "roleRef.name"))
+}
+
 /// An object without the fields that the garbage collector changes.
 fn without_ownership(object: &Value) -> Value {
     let mut object = object.clone();
@@ -62,8 +77,7 @@ struct Grantor<'a> {
 
 impl Grantor<'_> {
     fn check_binding(&self, registry: &Registry, binding: &Value) -> Result<(), Status> {
-        let plural = if text(binding, "roleRef.kind") == "Role" { "roles" } else { "clusterroles" };
-        let name = text(binding, "roleRef.name");
+        let (plural, name) = role_of(binding);
         if self.may("bind", plural, name) {
             return Ok(());
         }

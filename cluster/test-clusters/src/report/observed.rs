@@ -25,6 +25,8 @@ pub(super) struct Observed {
     pub needed: Vec<Action>,
     /// The right that it lacked.
     pub lacked: Option<Action>,
+    /// For the write of a binding, the rights in its role, if they are known. Their holder needs no `bind`.
+    pub bound: Option<Vec<Action>>,
 }
 
 impl From<Exchange> for Observed {
@@ -52,6 +54,7 @@ impl From<Exchange> for Observed {
             (request.verb == "watch").then(|| Action { verb: "list".to_owned(), ..own.clone() }),
         );
         needed.push(own.clone());
+        let bound = exchange.bound_role.as_ref().and_then(|role| rights_in(&own, role));
         let outcome = match exchange.code {
             _ if lacked.is_some() => Outcome::Denied,
             400.. => Outcome::Failed,
@@ -76,30 +79,40 @@ impl From<Exchange> for Observed {
         if let ("create", [change]) = (request.verb.as_str(), &entry.changes[..]) {
             entry.action.target.name.clone_from(&change.object.name);
         }
-        Self { began: exchange.began, kind: user_kind(request), entry, needed, lacked }
+        Self { began: exchange.began, kind: user_kind(request), entry, needed, lacked, bound }
     }
 }
 
 /// The rights that RBAC demands of the author of a role or a binding.
-fn granted(Action { user, target, .. }: &Action, write: &Write) -> Vec<Action> {
+fn granted(request: &Action, write: &Write) -> Vec<Action> {
+    let target = &request.target;
     let decode = |value: &Option<Bytes>| Some(objects::object::decode(value.as_ref()?).ok()?.0);
     let Some(object) = (target.group == RBAC).then(|| decode(&write.value)).flatten() else {
         return Vec::new();
     };
-    let right = |verb: &str, group: &str, resource: &str, name: &str| {
-        let [group, resource, name] = [group, resource, name].map(str::to_owned);
-        let target = Target { group, resource, name, namespace: target.namespace.clone() };
-        Action { user: user.clone(), target, verb: verb.to_owned() }
-    };
     if target.resource.ends_with("bindings") {
         let plural = if text(&object, "roleRef.kind") == "Role" { "roles" } else { "clusterroles" };
-        return vec![right("bind", RBAC, plural, text(&object, "roleRef.name"))];
+        return vec![right(request, "bind", RBAC, plural, text(&object, "roleRef.name"))];
     }
-    if object.get("aggregationRule").is_some() {
-        return vec![right("escalate", RBAC, &target.resource, "")];
+    rights_in(request, &object)
+        .unwrap_or_else(|| vec![right(request, "escalate", RBAC, &target.resource, "")])
+}
+
+/// A right of the user of `request`, in its namespace. A path lies in none.
+fn right(request: &Action, verb: &str, group: &str, resource: &str, name: &str) -> Action {
+    let namespace = if resource.starts_with('/') { "" } else { &request.target.namespace };
+    let [group, resource, namespace, name] = [group, resource, namespace, name].map(str::to_owned);
+    let target = Target { group, resource, namespace, name };
+    Action { user: request.user.clone(), target, verb: verb.to_owned() }
+}
+
+/// The rights that `request` passes on with `role`. `None` if they are too many, or an aggregation may add any.
+fn rights_in(request: &Action, role: &Value) -> Option<Vec<Action>> {
+    if role.get("aggregationRule").is_some() {
+        return None;
     }
     let mut rights = Vec::new();
-    for rule in items(&object, "rules") {
+    for rule in items(role, "rules") {
         let list = |name| Vec::from_iter(items(rule, name).iter().filter_map(Value::as_str));
         let names =
             Some(list("resourceNames")).filter(|names| !names.is_empty()).unwrap_or(vec![""]);
@@ -111,14 +124,14 @@ fn granted(Action { user, target, .. }: &Action, write: &Write) -> Vec<Action> {
             targets.chain(list("nonResourceURLs").into_iter().map(|path| ("", path)))
         {
             for verb in list("verbs") {
-                rights.extend(names.iter().map(|name| right(verb, group, resource, name)));
+                rights.extend(names.iter().map(|name| right(request, verb, group, resource, name)));
                 if rights.len() > MAX_GRANTED {
-                    return vec![right("escalate", RBAC, &target.resource, "")];
+                    return None;
                 }
             }
         }
     }
-    rights
+    Some(rights)
 }
 
 pub(super) fn action(request: &Request) -> Action {

@@ -69,7 +69,7 @@ impl Record {
             .collect()
     }
 
-    pub fn add(&mut self, Observed { began, kind, mut entry, needed, lacked }: Observed) {
+    pub fn add(&mut self, Observed { began, kind, mut entry, needed, lacked, bound }: Observed) {
         entry.at = self.seconds_until(began);
         if !self.users.contains_key(&entry.action.user) {
             if self.users.len() >= MAX_ROWS {
@@ -88,7 +88,14 @@ impl Record {
                 .changes
                 .iter()
                 .for_each(|change| self.permissions.note(&entry.action.user, change));
-            needed.into_iter().for_each(|right| self.permissions.add(right));
+            for right in needed {
+                match &bound {
+                    Some(in_role) if right.verb == "bind" => {
+                        self.permissions.add_binding(right, in_role)
+                    }
+                    Some(_) | None => self.permissions.add(right),
+                }
+            }
             // A controller meets 404 and 409 whenever its cache lags.
             if let (Outcome::Failed, Some(code @ (400 | 403 | 405 | 413 | 415 | 422 | 500))) =
                 (entry.outcome, entry.code)

@@ -28,6 +28,7 @@ fn exchange(millis: u64, user: &str, verb: &str, resource: &str) -> Exchange {
         code: 200,
         message: String::new(),
         checks: Vec::new(),
+        bound_role: None,
         faults: Vec::new(),
         is_denied: false,
         changed_nothing: false,
@@ -217,4 +218,37 @@ fn the_texts_tell_the_restarts_of_the_controller() {
     });
     let text = whole(&report);
     assert!(["code 77", "Passed", "panic"].iter().all(|part| text.contains(part)), "{text}");
+}
+
+#[test]
+fn bind_is_needed_only_for_a_lasting_role_with_further_rights() {
+    let create = |user, resource| {
+        let object = json!({
+            "apiVersion": "v1", "kind": "Thing", "metadata": {"name": "web", "namespace": "shop"},
+            "roleRef": {"kind": "Role", "name": "web"},
+        });
+        let value = Some(objects::object::encode(&object).into());
+        let mut created = exchange(0, user, "create", resource);
+        created.request.group = "rbac.authorization.k8s.io".into();
+        created.writes.push(Write { key: Bytes::new(), revision: 7, previous: None, value });
+        created
+    };
+    // The role's verb, whether the test has made the role, where the controller gets pods, and all its verbs.
+    for (verb, is_made, namespace, expected) in [
+        ("get", false, "shop", "get create"),
+        ("get", false, "", "get create"),
+        ("get", false, "other", "get create bind"),
+        ("delete", false, "shop", "get create bind"),
+        ("delete", true, "shop", "delete get create"),
+    ] {
+        let role = json!({"rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": [verb]}]});
+        let binding = Exchange { bound_role: Some(role), ..create("controller", "rolebindings") };
+        let mut get = exchange(0, "controller", "get", "pods");
+        get.request.namespace = namespace.into();
+        let made = is_made.then(|| create("admin", "roles"));
+        let mut report = report(made.into_iter().chain([binding, get]));
+        report.keep("controller");
+        let verbs: Vec<_> = report.permissions.iter().map(|right| right.verb.as_str()).collect();
+        assert_eq!(verbs.join(" "), expected, "{verb} {is_made} {namespace}");
+    }
 }

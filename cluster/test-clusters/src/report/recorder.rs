@@ -79,6 +79,7 @@ impl Recorder {
             entry: Entry { action, outcome: Outcome::Fault, faults, ..Entry::default() },
             needed: Vec::new(),
             lacked: None,
+            bound: None,
         });
     }
 
