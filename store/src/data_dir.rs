@@ -13,6 +13,7 @@
 //!  sled/          applied state, disposable: the file `values`, and sled's `index/` of it. Releases
 //!                 that have sled itself here wipe both
 //!  restoring/     a restore in progress, or an interrupted one
+//!  damaged-N/     the files that a salvage has replaced; never read
 //! ```
 
 use std::fs::{DirEntry, File, OpenOptions};
@@ -114,12 +115,37 @@ impl DataDir {
         // Left by a restore that was interrupted after its last step.
         let _ = std::fs::remove_dir(path.join(RESTORING));
         let dir = Self { path: path.to_owned(), lock, identity };
-        for sub in [dir.wal(), dir.snapshots()] {
-            std::fs::create_dir_all(&sub).map_err(io_error("create directory", &sub))?;
-        }
+        dir.create_folders()?;
         guard_from_etcd(path);
         disk.sync_dir(path).map_err(io_error("sync directory", path))?;
         Ok(dir)
+    }
+
+    /// Locks the directory of an existing member. If its identity file is damaged, that error is
+    /// returned too, and the caller has to set `identity`.
+    pub(crate) fn open_damaged(path: &Path) -> Result<(Self, Option<OpenError>), OpenError> {
+        let member = path.join(MEMBER);
+        let bytes =
+            base::file::optional(std::fs::read(&member)).map_err(io_error("read", &member))?;
+        let parsed = parse(&member, &bytes.unwrap_or_default());
+        let (identity, damage) = match parsed.map_err(|error| unless_ours(path, error)) {
+            Ok(identity) => (identity, None),
+            Err(error) if error.is_damage() => (Identity::default(), Some(error)),
+            Err(error) => return Err(error),
+        };
+        let dir = Self { path: path.to_owned(), lock: lock(path)?, identity };
+        // A member that has never run may still get its log elsewhere.
+        if dir.wal_mark().exists() {
+            dir.create_folders()?;
+        }
+        Ok((dir, damage))
+    }
+
+    fn create_folders(&self) -> Result<(), OpenError> {
+        for sub in [self.wal(), self.snapshots()] {
+            std::fs::create_dir_all(&sub).map_err(io_error("create directory", &sub))?;
+        }
+        Ok(())
     }
 
     /// True if `path` is a member's data directory already.
@@ -182,10 +208,14 @@ pub fn guard_from_etcd(path: &Path) {
     }
 }
 
-/// The entries of `dir` without `lost+found`, which the root of a file system has even when it is new.
+/// Names that file systems and tools put into a directory that is otherwise empty.
+const INCIDENTAL: [&str; 6] = ["lost+found", ".snapshot", ".zfs", ".DS_Store", ".keep", ".gitkeep"];
+
+/// The entries of `dir` without incidental ones, such as the `lost+found` of a new file system.
 pub fn entries(dir: &Path) -> io::Result<impl Iterator<Item = io::Result<DirEntry>> + use<>> {
     let all = std::fs::read_dir(dir)?;
-    Ok(all.filter(|entry| !entry.as_ref().is_ok_and(|entry| entry.file_name() == "lost+found")))
+    let is_incidental = |entry: &DirEntry| INCIDENTAL.iter().any(|name| entry.file_name() == *name);
+    Ok(all.filter(move |entry| !entry.as_ref().is_ok_and(is_incidental)))
 }
 
 /// The snapshot directory in the data directory `path`.

@@ -30,6 +30,7 @@ mod raft;
 pub mod remote;
 mod repair;
 mod reply;
+pub mod salvage;
 pub mod server;
 #[cfg(feature = "simulation")]
 pub mod simulation;

@@ -66,11 +66,51 @@ pub enum OpenError {
         dir = .dir.display()
     )]
     MissingSnapshot { dir: PathBuf, purged: u64 },
+    /// The only member is damaged, and a start may lose acknowledged writes.
+    #[error(
+        "{damage}; a start may lose writes. Run `coracle salvage --data-dir {dir}`, which shows the \
+         loss and keeps the rest, or restore a backup",
+        dir = .dir.display()
+    )]
+    NeedsSalvage { dir: PathBuf, damage: String },
     /// The cluster configuration is contradictory, or does not match the running cluster.
     #[error("{reason}")]
     Cluster { reason: String },
     #[error("store did not start: {reason}")]
     Raft { reason: String },
+}
+
+impl OpenError {
+    /// True if the member's own files are damaged or incomplete. False if they could not be looked at,
+    /// are another program's or a later release's, or the settings are wrong.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::DamagedMember { .. }
+            | Self::MissingSnapshot { .. }
+            | Self::NeedsSalvage { .. } => true,
+            Self::Wal(error) => matches!(error, WalError::Corrupt { .. }),
+            Self::Snapshot { reason } => {
+                !matches!(reason, SnapshotError::Io { .. } | SnapshotError::UnknownFormat { .. })
+            }
+            Self::Locked { .. }
+            | Self::Foreign { .. }
+            | Self::Unfinished { .. }
+            | Self::UnknownFormat { .. }
+            | Self::WalElsewhere { .. }
+            | Self::WalNotEmpty { .. }
+            | Self::Io { .. }
+            | Self::Cluster { .. }
+            | Self::Raft { .. } => false,
+        }
+    }
+
+    /// The message without the advice for damage, for a caller that has a remedy of its own.
+    pub fn without_advice(&self) -> String {
+        match self {
+            Self::NeedsSalvage { damage, .. } => damage.clone(),
+            error => error.to_string().replace(&format!("; {WAY_OUT}"), ""),
+        }
+    }
 }
 
 impl From<SnapshotError> for OpenError {

@@ -1,15 +1,17 @@
 //! Initial state of a member on disk: the newer of its write-behind database and its snapshot.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::config::WriteBehind;
+use crate::data_dir::DataDir;
 use crate::embedded::OnDisk;
 use crate::open_error::OpenError;
 use crate::published::Published;
 use crate::raft::log::LogStore;
 use crate::raft::machine::Start;
 use crate::raft::types::log_id;
-use crate::snapshot::{Meta, SnapshotError, check, load};
+use crate::snapshot::{Meta, SnapshotDir, SnapshotError, check, load};
 use crate::work;
 use crate::write_behind::{self, BackgroundWriter, Database, Mailbox};
 
@@ -24,17 +26,11 @@ pub(crate) fn prepare(
     published: &Published,
     tuning: WriteBehind,
 ) -> Result<Option<Start>, OpenError> {
-    let newest = disk.snapshots.newest()?;
-    if let Some((path, meta)) = &newest
-        && meta.identity() != disk.dir.identity
-    {
-        return Err(SnapshotError::OtherMember { path: path.clone() }.into());
-    }
+    let newest = snapshot(&disk.dir, &disk.snapshots, log.purged_index())?;
     let reaches = newest.as_ref().and_then(|(_, meta)| meta.last_log);
-    if let Some(purged) = log.purged_index()
-        && reaches.is_none_or(|(_, index)| index < purged)
-    {
-        return Err(OpenError::MissingSnapshot { dir: disk.dir.wal(), purged });
+    // Before the database is touched, which a salvage needs if the snapshot is damaged.
+    if let Some((path, _)) = newest.as_ref().filter(|_| disk.dir.index().exists()) {
+        check(path)?;
     }
     let (dir, values) = (&disk.dir, &published.values);
     // Earlier releases had all values in a database here.
@@ -48,10 +44,7 @@ pub(crate) fn prepare(
     let mailbox = Mailbox::new(tuning, written);
     let snapshot = newest.as_ref().map(|(path, meta)| (meta.raft_meta(), path.clone()));
     let (from, start) = match (held, &newest) {
-        (Some((meta, state)), newest) => {
-            if let Some((path, _)) = newest {
-                check(path)?;
-            }
+        (Some((meta, state)), _) => {
             ("sled", Some(Start { applied: meta.raft_meta(), state, snapshot }))
         }
         (None, Some((path, _))) => {
@@ -74,6 +67,27 @@ pub(crate) fn prepare(
         }
     }
     Ok(start)
+}
+
+/// The newest snapshot, which must be this member's and cover the log's `purged` entries.
+pub(crate) fn snapshot(
+    dir: &DataDir,
+    snapshots: &SnapshotDir,
+    purged: Option<u64>,
+) -> Result<Option<(PathBuf, Meta)>, OpenError> {
+    let newest = snapshots.newest()?;
+    if let Some((path, meta)) = &newest
+        && meta.identity() != dir.identity
+    {
+        return Err(SnapshotError::OtherMember { path: path.clone() }.into());
+    }
+    let reaches = newest.as_ref().and_then(|(_, meta)| meta.last_log);
+    if let Some(purged) = purged
+        && reaches.is_none_or(|(_, index)| index < purged)
+    {
+        return Err(OpenError::MissingSnapshot { dir: dir.wal(), purged });
+    }
+    Ok(newest)
 }
 
 /// True if the database holds a state from the history of this log.

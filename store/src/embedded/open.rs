@@ -36,7 +36,7 @@ use crate::repair;
 use crate::snapshot::SnapshotDir;
 use crate::start;
 use crate::values::Values;
-use crate::wal;
+use crate::{salvage, wal, work};
 
 /// Timeout of recovery when a store is opened.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -66,7 +66,18 @@ impl Embedded {
         config: Config,
         network: Arc<dyn Network>,
     ) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
-        Box::pin(Self::assemble(config, network))
+        Box::pin(async move {
+            let opened = Self::assemble(config.clone(), Arc::clone(&network)).await;
+            match (opened, config.data_dir.clone()) {
+                // The simulation damages no such file, so there a salvage would hide a bug.
+                (Err(error), Some(dir)) if error.is_damage() && !work::is_in_line() => {
+                    let salvaged = work::blocking(move || salvage::at_start(&dir, error)).await;
+                    salvaged.map_err(raft_failed)??;
+                    Self::assemble(config, network).await
+                }
+                (opened, _) => opened,
+            }
+        })
     }
 
     async fn assemble(config: Config, network: Arc<dyn Network>) -> Result<Arc<Self>, OpenError> {

@@ -45,7 +45,8 @@ impl SnapshotDir {
                 None if path.extension().is_some_and(|extension| extension == "tmp") => {
                     self.disk.remove(&path).map_err(io)?;
                 }
-                None => return Err(SnapshotError::NotASnapshot { path }),
+                // Another program's. A snapshot that has lost its name is missed by the log.
+                None => {}
             }
         }
         let Some((index, path)) = newest else { return Ok(None) };
@@ -117,6 +118,11 @@ impl SnapshotDir {
             .collect();
         paths.sort_unstable_by(|a, b| b.cmp(a));
         paths
+    }
+
+    /// The log index in the name of the newest snapshot.
+    pub(crate) fn newest_index(&self) -> Option<u64> {
+        index_of(self.paths().first()?)
     }
 
     /// The snapshots that are arriving, or being installed. Fails only for a lack of resources.

@@ -54,11 +54,11 @@ pub use restore::{RestoreError, RestoreOptions, Restored, restore};
 pub use restoring::is_unfinished;
 pub use stream::SnapshotReader;
 
-pub(crate) use decode::{Loaded, check, load, salvage};
+pub(crate) use decode::{Loaded, check, load, peek, salvage};
 pub(crate) use files::{RECEIVED, SnapshotDir};
 pub(crate) use format::Meta;
 pub(crate) use image::Image;
-pub(crate) use output::Appender;
+pub(crate) use output::{Appender, write_state};
 pub(crate) use pace::resting;
 pub(crate) use stream::start as stream;
 

@@ -3,8 +3,11 @@
 use std::io::{self, Write};
 use std::path::Path;
 
+use super::any::SnapshotFormat;
 use super::encoding::Encoding;
-use crate::disk::{Disk, DiskFile};
+use super::format::Meta;
+use crate::disk::{Disk, DiskFile, OsDisk};
+use crate::mvcc::State;
 
 /// Size of writes to the file. The buffer fits into a processor's cache.
 const WRITE_BYTES: usize = 256 << 10;
@@ -12,6 +15,16 @@ const WRITE_BYTES: usize = 256 << 10;
 /// A file is synced after every so many bytes. Dirty pages count against a limit on memory, and a sync
 /// of the log may have to wait for all of them.
 pub(super) const UNSYNCED_BYTES: u64 = 2 << 20;
+
+/// Writes a state to a snapshot file outside a member's directory.
+pub(crate) fn write_state(
+    path: &Path,
+    format: SnapshotFormat,
+    meta: Meta,
+    state: State,
+) -> io::Result<()> {
+    write_file(&OsDisk, path, &Encoding::new(format, meta, state)?, &mut |_| {})
+}
 
 /// Writes to a temporary file and renames it to `path`: the file is complete, and durable when this
 /// returns. After an error nothing is left. `on_written` is often told the bytes so far.

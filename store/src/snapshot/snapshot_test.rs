@@ -219,7 +219,9 @@ async fn a_snapshot_replaces_the_log_before_it() {
     let snapshots = std::fs::read_dir(data_dir.join("snap")).expect("the directory is readable");
     assert_eq!(snapshots.count(), 1);
 
-    std::fs::remove_dir_all(data_dir.join("snap")).expect("the snapshots are removed");
+    for state in ["snap", "sled"] {
+        std::fs::remove_dir_all(data_dir.join(state)).expect("the state is removed");
+    }
     let config = Config { data_dir: Some(data_dir), ..Config::default() };
     let error = Embedded::open(config).await.expect_err("the log alone is not enough");
     assert!(matches!(error, OpenError::MissingSnapshot { .. }), "{error}");

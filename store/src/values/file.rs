@@ -66,8 +66,14 @@ fn open_locked(path: &Path) -> io::Result<File> {
 impl ValueFile {
     /// Opens or creates the file, of which `share` bytes may be cached.
     pub(super) fn open(path: &Path, share: u64) -> io::Result<Arc<Self>> {
-        let file = open_locked(path)?;
-        let file = Arc::new(Self {
+        let file = Self::over(open_locked(path)?, path, share)?;
+        file.upkeep.start(Arc::downgrade(&file))?;
+        Ok(file)
+    }
+
+    /// Without upkeep, so the values that are dropped stay in the file.
+    pub(super) fn over(file: File, path: &Path, share: u64) -> io::Result<Arc<Self>> {
+        Ok(Arc::new(Self {
             path: path.to_owned(),
             extents: Mutex::new(Extents::new(share / 4, file.metadata()?.blksize())),
             file,
@@ -75,9 +81,7 @@ impl ValueFile {
             upkeep: Upkeep::default(),
             cache: Cache::new(share),
             repairs: Repairs::default(),
-        });
-        file.upkeep.start(Arc::downgrade(&file))?;
-        Ok(file)
+        }))
     }
 
     fn extents(&self) -> MutexGuard<'_, Extents<Weak<Slot>>> {

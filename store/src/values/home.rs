@@ -50,6 +50,13 @@ impl Values {
         Self { file: opened.ok(), reserve, is_failing: Arc::default() }
     }
 
+    /// The values of an earlier process in the file `path`, to adopt and read. The file never changes.
+    pub(crate) fn read_only(path: &Path) -> io::Result<Self> {
+        let share = Budget::default().share(Share::Values) as u64;
+        let file = ValueFile::over(std::fs::File::open(path)?, path, share)?;
+        Ok(Self { file: Some(file), ..Self::default() })
+    }
+
     /// Values in a file without a name in `dir`, for the tools that work on snapshots.
     pub fn temporary(dir: &Path) -> Self {
         let path = dir.join(format!(".values-{:016x}", rand::random::<u64>()));

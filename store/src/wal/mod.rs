@@ -32,17 +32,21 @@ mod probe;
 mod reader;
 mod record;
 mod recovery;
+mod replace;
 mod replay;
 mod segment;
 mod stall;
+mod survey;
 mod verify;
 mod writer;
 
 pub use index::{Index, Run};
 pub use probe::WalProbe;
 pub use record::Record;
-pub use recovery::{WalError, recover};
+pub use recovery::{WalError, check, recover};
+pub use replace::{replace, segment_files};
 pub use segment::{SEGMENT_BYTES, SMALL_SEGMENT_BYTES};
+pub use survey::{Piece, survey};
 pub use verify::Verifier;
 pub use writer::{Done, FlushedCallback, Options, Wal};
 

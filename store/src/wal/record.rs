@@ -20,6 +20,17 @@ pub(super) const HEADER: usize = 20;
 /// Records begin at multiples of this.
 pub(super) const ALIGNMENT: usize = 8;
 
+/// The kind in a record's header.
+pub(super) mod kind {
+    pub const ENTRY: u8 = 1;
+    pub const VOTE: u8 = 2;
+    pub const TRUNCATE_AFTER: u8 = 3;
+    pub const PURGE: u8 = 4;
+    pub const COMMITTED: u8 = 5;
+    pub const SEAL: u8 = 6;
+    pub const FOLLOWS: u8 = 7;
+}
+
 /// A log record.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
@@ -178,31 +189,31 @@ fn body(record: &Record, out: &mut Vec<u8>) -> u8 {
                         .expect("a membership is plain data and memory does not refuse writes");
                 }
             }
-            1
+            kind::ENTRY
         }
         Record::Vote(vote) => {
             out.put_u64_le(vote.leader_id.term);
             out.put_u64_le(vote.leader_id.voted_for);
             out.put_u8(u8::from(vote.committed));
-            2
+            kind::VOTE
         }
         Record::TruncateAfter(index) => {
             out.put_u8(u8::from(index.is_some()));
             out.put_u64_le(index.unwrap_or(0));
-            3
+            kind::TRUNCATE_AFTER
         }
         Record::Purge(log_id) => {
             put_log_id(out, log_id);
-            4
+            kind::PURGE
         }
         Record::Committed(log_id) => {
             put_log_id(out, log_id);
-            5
+            kind::COMMITTED
         }
-        Record::Seal => 6,
+        Record::Seal => kind::SEAL,
         Record::Follows(salt) => {
             out.put_u64_le(*salt);
-            7
+            kind::FOLLOWS
         }
     }
 }
@@ -215,7 +226,7 @@ pub(super) fn decode(kind: u8, mut body: &[u8]) -> Option<Record> {
     };
     let input = &mut body;
     let record = match kind {
-        1 => {
+        kind::ENTRY => {
             let log_id = log_id(input)?;
             let payload = match input.try_get_u8().ok()? {
                 0 => EntryPayload::Blank,
@@ -225,19 +236,19 @@ pub(super) fn decode(kind: u8, mut body: &[u8]) -> Option<Record> {
             };
             return Some(Record::Entry(Entry { log_id, payload }));
         }
-        2 => Record::Vote(Vote {
+        kind::VOTE => Record::Vote(Vote {
             leader_id: LeaderId::new(input.try_get_u64_le().ok()?, input.try_get_u64_le().ok()?),
             committed: input.try_get_u8().ok()? != 0,
         }),
-        3 => {
+        kind::TRUNCATE_AFTER => {
             let some = input.try_get_u8().ok()? != 0;
             let index = input.try_get_u64_le().ok()?;
             Record::TruncateAfter(some.then_some(index))
         }
-        4 => Record::Purge(log_id(input)?),
-        5 => Record::Committed(log_id(input)?),
-        6 => Record::Seal,
-        7 => Record::Follows(input.try_get_u64_le().ok()?),
+        kind::PURGE => Record::Purge(log_id(input)?),
+        kind::COMMITTED => Record::Committed(log_id(input)?),
+        kind::SEAL => Record::Seal,
+        kind::FOLLOWS => Record::Follows(input.try_get_u64_le().ok()?),
         _ => return None,
     };
     input.is_empty().then_some(record)

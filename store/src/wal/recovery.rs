@@ -40,11 +40,6 @@ pub enum WalError {
     )]
     Corrupt { path: PathBuf, offset: usize, reason: String },
     #[error(
-        "{path} is not part of a write-ahead log; is this the right data directory?",
-        path = .path.display()
-    )]
-    Foreign { path: PathBuf },
-    #[error(
         "{path} has write-ahead log format {format}, which this version does not know; use the \
          version that wrote it",
         path = .path.display()
@@ -109,6 +104,11 @@ pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
         source,
     })?;
     Ok(Recovered { log, wal, torn_bytes })
+}
+
+/// Makes the checks of [`recover`] without changing anything. Returns the index of the last purged entry.
+pub fn check(dir: &Path, mark: &Path) -> Result<Option<u64>, WalError> {
+    Ok(read_back(dir, mark, 0)?.log.purged.map(|purged| purged.index))
 }
 
 /// Content of the log files.
@@ -183,22 +183,20 @@ pub(super) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Err
     move |source| WalError::Io { action, path, source }
 }
 
-/// The sequences present, in order.
+/// The sequences present, in order. Other files are ignored, as in etcd: a segment that has lost its
+/// name is missed by its neighbours or by the mark.
 pub(super) fn list(dir: &Path) -> Result<Vec<u64>, WalError> {
     let mut sequences = Vec::new();
     for entry in crate::data_dir::entries(dir).map_err(io_error("list", dir))? {
         let path = entry.map_err(io_error("list", dir))?.path();
-        match segment::sequence_of(&path) {
-            Some(sequence) => sequences.push(sequence),
-            None => return Err(WalError::Foreign { path }),
-        }
+        sequences.extend(segment::sequence_of(&path));
     }
     sequences.sort_unstable();
     Ok(sequences)
 }
 
 /// Finds a last segment whose creation was interrupted: nothing in it was ever acknowledged.
-fn find_unfinished(dir: &Path, sequence: u64) -> Result<Option<PathBuf>, WalError> {
+pub(super) fn find_unfinished(dir: &Path, sequence: u64) -> Result<Option<PathBuf>, WalError> {
     let path = segment::path(dir, sequence);
     let file = std::fs::File::open(&path).map_err(io_error("open", &path))?;
     let mut header = Vec::with_capacity(segment::HEADER);
@@ -239,9 +237,9 @@ fn reopen(segment: &Segment, end: &End, options: &Options) -> Result<Box<dyn Dis
 
 /// A segment in memory.
 pub(super) struct Segment {
-    path: PathBuf,
-    header: segment::Header,
-    bytes: Vec<u8>,
+    pub(super) path: PathBuf,
+    pub(super) header: segment::Header,
+    pub(super) bytes: Vec<u8>,
 }
 
 /// End of a segment's records.
@@ -275,11 +273,11 @@ impl Segment {
         }
     }
 
-    fn place(&self, offset: usize) -> Place {
+    pub(super) fn place(&self, offset: usize) -> Place {
         Place { salt: self.header.salt, offset }
     }
 
-    fn corrupt(&self, offset: usize, reason: impl Into<String>) -> WalError {
+    pub(super) fn corrupt(&self, offset: usize, reason: impl Into<String>) -> WalError {
         WalError::Corrupt { path: self.path.clone(), offset, reason: reason.into() }
     }
 
@@ -336,7 +334,7 @@ impl Segment {
     }
 
     /// Checks the bytes from `end` on. Returns the length of a torn tail, or an error for damage.
-    fn check_tail(&self, end: usize, is_last: bool) -> Result<usize, WalError> {
+    pub(super) fn check_tail(&self, end: usize, is_last: bool) -> Result<usize, WalError> {
         if !is_last {
             return Err(self.corrupt(end, "a record is damaged and later segments follow"));
         }

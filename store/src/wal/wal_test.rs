@@ -228,9 +228,6 @@ async fn damage_before_a_later_segment_is_refused() {
     std::fs::write(&paths[0], first).expect("the segment is written");
     std::fs::rename(&paths[1], dir.path().join("elsewhere")).expect("the segment is moved");
     let outcome = recover(dir.path(), options(dir.path()));
-    assert!(matches!(outcome, Err(WalError::Foreign { .. })), "{outcome:?}");
-    std::fs::remove_file(dir.path().join("elsewhere")).expect("the file is removed");
-    let outcome = recover(dir.path(), options(dir.path()));
     assert!(matches!(&outcome, Err(WalError::Corrupt { path, .. }) if *path == paths[1]));
 }
 
@@ -244,13 +241,6 @@ async fn a_segment_that_was_only_begun_is_dropped() {
     assert_eq!(indexes(&recovered), [0, 1, 2, 3, 4]);
     assert!(!next.exists());
     recovered.wal.stop().await;
-}
-
-#[tokio::test]
-async fn a_file_that_is_no_segment_is_refused() {
-    let dir = LogDir::new();
-    std::fs::write(dir.path().join("notes.txt"), "x").expect("the file is written");
-    assert!(matches!(recover(dir.path(), options(dir.path())), Err(WalError::Foreign { .. })));
 }
 
 /// A disk whose syncs fail after some number of them.

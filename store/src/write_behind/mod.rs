@@ -23,6 +23,7 @@ mod thread;
 
 pub use checkpoint::Database;
 pub use mailbox::{Mailbox, View};
+pub(crate) use start::read_only;
 pub use start::remove_all_but;
 pub use thread::BackgroundWriter;
 

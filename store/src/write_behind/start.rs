@@ -3,11 +3,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::engine::Tree;
+use super::engine::{self, Tree};
 use super::layout::*;
+use crate::data_dir::io_error;
+use crate::disk::{is_out_of_space, lacks_resources};
 use crate::mvcc::{Rebuild, State};
-use crate::snapshot::Meta;
+use crate::open_error::OpenError;
 use crate::snapshot::format::Item;
+use crate::snapshot::{Loaded, Meta};
 use crate::values::Values;
 
 /// The content of a database.
@@ -37,6 +40,35 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
 pub fn remove_all_but(dir: &Path, kept: &[PathBuf]) -> io::Result<()> {
     let paths = base::file::list(dir)?.into_iter().map(|name| dir.join(name));
     paths.filter(|path| !kept.contains(path)).try_for_each(|path| remove(&path))
+}
+
+/// The state of the database in `dir` with its file of `values`, if both are whole and `fits` accepts
+/// the position. Unlike a start, this removes nothing.
+pub(crate) fn read_only(
+    dir: &Path,
+    values: &Path,
+    fits: impl Fn(&Meta) -> bool,
+) -> Result<Option<Loaded>, OpenError> {
+    if !engine::is_complete(dir) {
+        return Ok(None);
+    }
+    let read = Values::read_only(values)
+        .and_then(|values| engine::read(dir, |tree| read_database(tree, &values, fits)));
+    match read {
+        Ok(held) => Ok(held.map(|(meta, content)| Loaded { meta, state: content.state })),
+        // The state may be whole, and must not be given up.
+        Err(error)
+            if lacks_resources(&error)
+                || is_out_of_space(&error)
+                || error.kind() == io::ErrorKind::PermissionDenied =>
+        {
+            Err(io_error("read", dir)(error))
+        }
+        Err(error) => {
+            tracing::warn!(%error, "the state in {} is not whole", dir.display());
+            Ok(None)
+        }
+    }
 }
 
 /// The whole content, with its values adopted and checked. `None` if the database has no position, or
