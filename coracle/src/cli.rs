@@ -74,6 +74,11 @@ pub enum Command {
     /// one that flags or variables name, the one beside $KUBECONFIG, that of `coracle up`, or that of
     /// kubectl's current context.
     Ctl(Box<ctl::Arguments>),
+    /// Keep what is whole of a damaged store that does not start
+    ///
+    /// It shows which writes are lost, and asks before it gives them up. The damaged files are kept. `--data-dir`
+    /// takes the directory of a cluster, or that of `coracle store`.
+    Salvage(Box<alone::store::salvage::Arguments>),
     /// Serve the Kubernetes API alone, on an external etcd
     ///
     /// Also under the name `kube-apiserver`, with that program's flags. An unsupported upstream flag is

@@ -107,6 +107,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         )
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
+        Command::Salvage(arguments) => store::salvage::run(&arguments),
         Command::Apiserver(options) => apiserver::run(&options),
         Command::ControllerManager(options) => alone::component::run_controllers(*options),
         Command::Scheduler(options) => alone::component::run_scheduler(*options),

@@ -230,7 +230,9 @@ async fn a_member_with_damaged_files_says_what_to_do() {
     assert_eq!(member.end(Signal::SIGTERM).code(), Some(0));
     let log = only_file(&data.join("wal"), ".wal");
     let identity = data.join("member.json");
-    for file in [&log, &identity] {
+    // With sled, the member would replace the damaged files itself.
+    std::fs::remove_dir_all(data.join("sled")).expect("it is removed");
+    for (file, advice) in [(&log, "coracle salvage --data-dir"), (&identity, "add it anew")] {
         let whole = std::fs::read(file).expect("the file is readable");
         let mut damaged = whole.clone();
         // In the log the last acknowledged byte, in the identity file a digit.
@@ -240,7 +242,7 @@ async fn a_member_with_damaged_files_says_what_to_do() {
         let output = alone(&data, client, peer).output().expect("it runs");
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(1), "{error}");
-        for told in [&*file.to_string_lossy(), "damaged", "at offset", "add it anew"] {
+        for told in [&*file.to_string_lossy(), "damaged", "at offset", advice] {
             assert!(error.contains(told), "{told}: {error}");
         }
         std::fs::write(file, whole).expect("the file is written");

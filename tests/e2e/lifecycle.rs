@@ -268,21 +268,35 @@ fn clients_of_a_dead_cluster_get_a_clear_error() {
 }
 
 #[test]
-fn damage_in_the_middle_of_the_log_names_file_and_offset() {
+fn damage_in_a_needed_log_entry_names_the_salvage() {
     let mut cluster = Up::bare().start();
-    for number in 0..20 {
-        cluster.kubectl(&["create", "configmap", &format!("c{number}")]).ok();
+    for name in ["before", "rotten", "after"] {
+        cluster.kubectl(&["create", "configmap", name]).ok();
     }
     cluster.kill();
-    let wal = first_log_segment(&cluster.data_dir.join("store"));
+    let store = cluster.data_dir.join("store");
+    fs::remove_dir_all(store.join("sled")).expect("removable");
+    let wal = first_log_segment(&store);
     let mut bytes = fs::read(&wal).expect("readable");
-    let written = bytes.iter().rposition(|byte| *byte != 0).expect("records");
-    bytes[written / 2] ^= 0xff;
+    let at = bytes.windows(6).position(|found| found == b"rotten").expect("its entry");
+    bytes[at] ^= 0xff;
     fs::write(&wal, &bytes).expect("writable");
     let message = refusal(&Up::bare(), &cluster.data_dir);
     let name = wal.file_name().expect("a file").to_str().expect("UTF-8");
     assert!(message.contains(name), "{message}");
-    assert!(message.contains("offset") && message.contains("restore"), "{message}");
+    assert!(message.contains("offset") && message.contains("coracle salvage"), "{message}");
+
+    let salvage = |answer: &str| {
+        run(coracle().args(["salvage", "--data-dir"]).arg(&cluster.data_dir), answer)
+    };
+    let declined = salvage("n\n");
+    assert_eq!(declined.code, Some(1), "{declined:?}");
+    assert!(declined.stdout.contains("/configmaps/default/after"), "{declined:?}");
+    assert!(fs::read(&wal).expect("readable") == bytes);
+    salvage("y\n").ok();
+    cluster.restart();
+    let names = cluster.kubectl(&["get", "configmaps", "-o", "name"]).ok();
+    assert!(names.contains("before") && !names.contains("after"), "{names}");
 }
 
 /// The oldest segment of the write-ahead log.

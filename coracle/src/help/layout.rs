@@ -6,7 +6,7 @@ pub const GROUPS: [(&str, &str); 8] = [
     ("Testing", "run test envtest"),
     ("Servers", "server agent token install backup restore upgrade"),
     ("More for clusters", "start node config registry explain bundle clean test-cluster"),
-    ("More for servers", "import export uninstall witness certs ctl"),
+    ("More for servers", "import export uninstall witness salvage certs ctl"),
     ("kubeadm's, kind's and kubeasz's commands", "init join reset kind cluster"),
     ("Single components", "store apiserver controller-manager scheduler kubelet proxy dns network"),
     ("This program", "completion version"),

@@ -5,6 +5,7 @@ mod data_dir;
 mod member;
 mod peer_address;
 mod run;
+pub mod salvage;
 mod tls;
 
 pub use store_flags::completion::command;
