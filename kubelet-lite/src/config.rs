@@ -30,6 +30,8 @@ pub struct KubeletConfig {
     pub root_dir: PathBuf,
     /// Absolute path of the directory in which the built-in provisioner may have volumes made.
     pub local_volumes: Option<PathBuf>,
+    /// The place of volumes that were made before `local_volumes` was turned off, if not `volumes` in `root_dir`.
+    pub former_volumes: Option<PathBuf>,
     /// Time for which a released local volume is kept; zero for none.
     pub volume_bin_max_age: std::time::Duration,
     pub pod_logs: crate::logs::place::LogPlace,
@@ -151,6 +153,7 @@ impl KubeletConfig {
             certificates: Default::default(),
             host: None,
             local_volumes: None,
+            former_volumes: None,
             volume_bin_max_age: std::time::Duration::ZERO,
             external_ips: Vec::new(),
             ipv6_beside: |_| None,

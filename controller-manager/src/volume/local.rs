@@ -11,6 +11,7 @@ use client::light::{Claim, Node, StorageClass, Volume};
 use client::local_volume::{self, HOLDS_VOLUMES, OF_K3S, PREFIX, Step};
 use kube::Client;
 use kube::api::{DeleteParams, Patch};
+use local_volumes::{Location, locate};
 use serde_json::{Value, json};
 use tokio::fs;
 
@@ -316,12 +317,14 @@ impl Remover {
                 }
             }
         }
-        // k3s's volumes are reached through a link, or have been restored.
+        let named = volume.path().unwrap_or_default();
+        let location =
+            locate(&self.0.directory, &local_volumes::Volume::new(&volume.metadata, named))
+                .map_err(|source| Error::Directory { verb: "find", path: path.clone(), source })?;
+        // Nothing tells whose a volume of k3s was, once its directory has gone.
         let is_of_k3s = !path.ends_with(volume.name())
-            && (path.exists()
-                || volume.is_terminating()
-                || volume.path().is_some_and(|named| !Path::new(named).exists()));
-        if volume.path() != path.to_str() && !is_of_k3s {
+            && (volume.is_terminating() || !Path::new(named).exists());
+        if location == Location::Unmanaged && Path::new(named) != path && !is_of_k3s {
             return stays(format!(
                 "its hostPath is not {}; remove it and its data",
                 path.display()

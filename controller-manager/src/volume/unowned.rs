@@ -43,10 +43,16 @@ impl Sweeper for Collector {
             unowned.remove(&self.parent.join(format!("{PREFIX}{}", claim.uid())));
         }
         for volume in api.cache::<Volume>().list() {
+            // The path in the object may be that of a former place.
+            unowned.remove(&self.parent.join(volume.name()));
             let source = volume.spec.host_path.as_ref();
             if let Some(path) = source.and_then(|source| source["path"].as_str()) {
                 unowned.remove(Path::new(path));
             }
+        }
+        // Another cluster on the same disk may have the claim.
+        for lent in local_volumes::users::lent(base::file::parent(&self.parent)).map_err(failed)? {
+            unowned.remove(&lent.path);
         }
         for path in unowned {
             // The kernel refuses one that has content or is mounted.

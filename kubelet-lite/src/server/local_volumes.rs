@@ -77,6 +77,9 @@ pub(super) async fn save_from_bin(
     let volume = name.clone();
     let found = blocking(move || Ok(bin.latest(&volume)?.map(|kept| bin.path(&kept))));
     let path = found.await.map_err(failure)?.ok_or_else(|| refusal("the bin does not have it"))?;
+    if let Ok(data) = path.read_link() {
+        return Err(refusal(&format!("it was borrowed, and is still in {}", data.display())));
+    }
     stream(name, move |output| {
         let mut archive = Archive::new(output);
         let added = archive.add(&path, VOLUME.as_ref(), Owner::Pods);

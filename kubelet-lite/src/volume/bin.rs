@@ -6,6 +6,7 @@
 //!
 //! A volume is renamed before its removal, so none that a crash has left half removed can return. All is blocking.
 
+use std::io::ErrorKind::{DirectoryNotEmpty, IsADirectory};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -84,10 +85,10 @@ impl Bin {
         Ok(self.contents()?.into_iter().rfind(|kept| kept.volume() == volume))
     }
 
-    /// Moves a volume's directory here, if it exists.
+    /// Moves a volume's directory here, if it exists. Of a borrowed volume, only the link moves.
     pub fn put(&self, path: &Path, now: i64) -> io::Result<()> {
         let Some(found) = optional(path.symlink_metadata())? else { return Ok(()) };
-        if !found.is_dir() {
+        if !found.is_dir() && !found.is_symlink() {
             return Err(io::ErrorKind::NotADirectory.into());
         }
         fs::DirBuilder::new().recursive(true).mode(0o700).create(self.directory())?;
@@ -100,7 +101,7 @@ impl Bin {
     pub fn take(&self, volume: &str) -> io::Result<bool> {
         let Some(kept) = self.latest(volume)? else { return Ok(false) };
         match rename(&self.path(&kept), &self.volumes.join(&kept.name)) {
-            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {
+            Err(error) if matches!(error.kind(), DirectoryNotEmpty | IsADirectory) => {
                 let aside = Kept { name: format!("{volume}.replaced"), ..kept };
                 rename(&self.path(&kept), &self.path(&aside)).map(|()| false)
             }

@@ -1,5 +1,6 @@
 //! The PersistentVolume behind a pod's claim.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Client;
 
 use super::Fault;
@@ -9,9 +10,11 @@ use crate::pod::types::Pod;
 use crate::rest;
 
 /// A claim and a PersistentVolume that refer to each other.
+#[derive(Default)]
 pub struct Bound {
     pub claim: Claim,
     pub volume: VolumeSpec,
+    pub volume_metadata: ObjectMeta,
 }
 
 /// The claim that a volume names, or that was made for it.
@@ -31,11 +34,11 @@ pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Boun
     let path = format!("/api/v1/namespaces/{}/persistentvolumeclaims/{name}", pod.namespace());
     let claim = rest::get(client, &path).await?;
     let bound = bound_volume(&name, &claim, volume.ephemeral.map(|_| pod.uid()))?;
-    let PersistentVolume { spec } =
+    let PersistentVolume { metadata, spec } =
         rest::get(client, &format!("/api/v1/persistentvolumes/{bound}")).await?;
     check(pod, &volume.name, &claim, &spec)
         .map_err(|fault| Fault::Refused(format!("PersistentVolume {bound} {fault}")))?;
-    Ok(Bound { claim, volume: spec })
+    Ok(Bound { claim, volume: spec, volume_metadata: metadata })
 }
 
 fn bound_volume<'a>(name: &str, claim: &'a Claim, owner: Option<&str>) -> Result<&'a str, Fault> {

@@ -31,13 +31,15 @@ pub enum State {
 }
 
 /// Needs neither the API nor a driver, so that the containers of an adopted pod restart without them.
-pub fn state(layout: &Layout, uid: &str, volume: &Volume) -> Result<State, Fault> {
+pub fn state(shared: &Shared, uid: &str, volume: &Volume) -> Result<State, Fault> {
+    let layout = &shared.layout;
     let link = layout.volume(uid, volume);
     let target = base::file::optional(fs::read_link(&link)).map_err(failed(&link))?;
     let Some(target) = target else { return Ok(State::Missing) };
     let Ok(own) = target.strip_prefix(layout.root()) else {
         // A link from before the data directory was moved leads nowhere.
-        return Ok(if target.exists() { State::Ready } else { State::Missing });
+        let is_current = target.exists() && !super::local::is_foreign(shared, &target);
+        return Ok(if is_current { State::Ready } else { State::Missing });
     };
     let records = record::of_pod(&layout.pod(uid))?;
     Ok(match records.iter().find(|record| record.target() == own) {
@@ -84,7 +86,8 @@ async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf
     }
     let mut source = shared.config.mounts.resolve(&on_node);
     super::local::take_back(shared, name).await.map_err(failed(Path::new(&source.path)))?;
-    if let Some(own) = super::local::moved(shared, name, Path::new(&source.path)) {
+    if let Some(own) = super::local::find(shared, pod, &bound.volume_metadata, &source.path).await?
+    {
         source.path = own.to_string_lossy().into_owned();
     }
     directory::host_path(&source).map_err(Fault::Refused)?;

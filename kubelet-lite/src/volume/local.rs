@@ -1,6 +1,7 @@
 //! The directories of the built-in provisioner on this node. [`client::local_volume`] describes the exchange.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
@@ -9,13 +10,16 @@ use client::EventType::Warning;
 use client::light::Volume;
 use client::local_volume::{self, HOLDS_VOLUMES, Step};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use objects::local_volume::{BIN, Bin as Listed, Binned, PURGE};
+use local_volumes::{Location, locate};
+use objects::local_volume::{BIN, Bin as Listed, Binned, PREFIX, PURGE};
 use serde_json::{Value, json};
 
+use super::Fault;
 use super::bin::{Bin, Kept};
-use crate::checkpoint::blocking;
+use crate::checkpoint::{blocking, failed};
 use crate::node::registration::reference;
 use crate::pod::shared::Shared;
+use crate::pod::types::Pod;
 use crate::rest::{self, PatchKind};
 use crate::runtime::host::disk::usage;
 use crate::runtime::host::tree;
@@ -61,10 +65,65 @@ pub async fn free_bin(shared: &Shared) -> bool {
         .unwrap_or(false)
 }
 
-/// The place of a volume after the node's directory was moved, which its PersistentVolume does not follow.
-pub fn moved(shared: &Shared, volume: &str, path: &Path) -> Option<PathBuf> {
-    let own = local_volume::place(shared.config.local_volumes.as_ref()?, volume, path.to_str());
-    (path.file_name() == own.file_name() && own.is_dir()).then_some(own)
+/// The node's directory of volumes, also if it takes no new ones.
+fn directory(shared: &Shared) -> PathBuf {
+    let config = &shared.config;
+    let named = config.local_volumes.as_ref().or(config.former_volumes.as_ref());
+    named.cloned().unwrap_or_else(|| config.root_dir.join("volumes"))
+}
+
+/// True if a pod's link may lead to another directory's volume, so that [`find`] has to be asked again.
+pub fn is_foreign(shared: &Shared, target: &Path) -> bool {
+    let name = target.file_name().unwrap_or_default();
+    let entry = directory(shared).join(name);
+    name.to_string_lossy().starts_with(PREFIX)
+        && entry != target
+        && (entry.exists() || base::file::parent(target).ends_with("volumes"))
+}
+
+/// The directory that a pod gets for a PersistentVolume that names `path`. `None` if it is not the provisioner's.
+pub async fn find(
+    shared: &Shared,
+    pod: &Pod,
+    metadata: &ObjectMeta,
+    path: &str,
+) -> Result<Option<PathBuf>, Fault> {
+    let name = metadata.name.as_deref().unwrap_or_default();
+    let volume = local_volumes::Volume::new(metadata, path);
+    match resolve(shared, volume).await.map_err(failed(Path::new(path)))? {
+        Location::Own(entry) => Ok(Some(entry)),
+        Location::Borrowed { entry, data } => {
+            let message = format!(
+                "PersistentVolume {name} lies in {}, outside of this node's volumes, where another cluster may use \
+                 it too; stop its pods, and replace the link {} with the data",
+                data.display(),
+                entry.display()
+            );
+            tracing::warn!("{message}");
+            shared.event(pod, Warning, "BorrowedVolume", message);
+            Ok(Some(entry))
+        }
+        Location::Missing(missing) => {
+            // The message asks for a copy into that directory, and stands without it.
+            let parent = base::file::parent(&missing.entry);
+            let _ = fs::DirBuilder::new().mode(0o700).create(parent);
+            Err(Fault::NotReady(format!("PersistentVolume {name} {missing}")))
+        }
+        Location::Unmanaged => Ok(None),
+    }
+}
+
+/// Locates a volume, and gives a borrowed one its link.
+async fn resolve(shared: &Shared, volume: local_volumes::Volume) -> io::Result<Location> {
+    let directory = directory(shared);
+    blocking(move || {
+        let location = locate(&directory, &volume)?;
+        if let Location::Borrowed { entry, data } = &location {
+            local_volumes::borrow(entry, data)?;
+        }
+        Ok(location)
+    })
+    .await
 }
 
 /// False if something is left to do.
@@ -73,7 +132,13 @@ async fn settle(shared: &Shared, node: &ObjectMeta, sizes: &mut Sizes) -> bool {
     let is_labelled = node.labels.as_ref().is_some_and(|all| all.contains_key(HOLDS_VOLUMES));
     if local_volume::directory(node) != parent || is_labelled != parent.is_some() {
         let (label, path) = (parent.map(|_| "true"), parent.map(Path::to_string_lossy));
-        let annotations = json!({HOLDS_VOLUMES: path, BIN: null});
+        // With the bin in the same write, or an undo would take its volumes for lost.
+        let listed = match parent {
+            Some(parent) => list_bin(shared, Bin::of(parent), sizes).await,
+            None => None,
+        };
+        let bin = listed.map(|bin| json!(bin).to_string());
+        let annotations = json!({HOLDS_VOLUMES: path, BIN: bin});
         let metadata = json!({"labels": {HOLDS_VOLUMES: label}, "annotations": annotations});
         return write(shared, &json!({"metadata": metadata})).await;
     }
@@ -171,16 +236,21 @@ async fn delete(shared: &Shared, name: &str, path: PathBuf) -> io::Result<Step> 
     let object = format!("/api/v1/persistentvolumes/{name}");
     let (path, with_data) = match rest::get::<Volume>(&shared.client, &object).await {
         Ok(volume) if volume.is_due_for_deletion() => {
-            let own = local_volume::place(base::file::parent(&path), name, volume.path());
-            if own != path
-                && !own.exists()
-                && volume.path().is_some_and(|named| Path::new(named).exists())
-            {
-                return Err(io::Error::other(
-                    "its data lies outside of this node's volumes; remove it by hand",
-                ));
+            let named = volume.path().unwrap_or_default();
+            match resolve(shared, local_volumes::Volume::new(&volume.metadata, named)).await? {
+                Location::Own(entry) => (entry, true),
+                Location::Borrowed { entry, data } => {
+                    tracing::warn!("{} stays: only its link is this node's", data.display());
+                    (entry, true)
+                }
+                Location::Missing(missing) => (missing.entry, true),
+                Location::Unmanaged if Path::new(named).exists() => {
+                    return Err(io::Error::other(
+                        "its data lies outside of this node's volumes; remove it by hand",
+                    ));
+                }
+                Location::Unmanaged => (path, true),
             }
-            (own, true)
         }
         Ok(_) => return Ok(Step::Created),
         // A node is forbidden to read a volume that does not exist.

@@ -41,6 +41,7 @@ pub struct ClaimCondition {
 #[view("core.v1.PersistentVolume")]
 #[derive(Default, Deserialize)]
 pub struct PersistentVolume {
+    pub metadata: ObjectMeta,
     pub spec: VolumeSpec,
 }
 

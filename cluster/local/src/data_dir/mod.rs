@@ -3,6 +3,7 @@
 pub mod claim;
 mod layout;
 mod origin;
+pub mod volumes;
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::OpenOptionsExt;
@@ -13,7 +14,7 @@ use serde::Deserialize;
 
 pub use self::claim::*;
 pub use self::layout::{Entry, InBackup, OnRemoval, is_own, matches};
-pub use self::origin::is_copy;
+pub use self::origin::{is_copy, original};
 use crate::files::{self, cannot};
 
 /// The default for root, and so for services.

@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
+use kubelet_lite::volume::transfer::unpack_directory;
 use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
 use settings::{Record, cluster_file};
@@ -73,8 +74,8 @@ impl Unpacked {
             }
         }
         // After their content, because they may be read-only.
-        for (mut directory, place) in directories.into_iter().rev() {
-            directory.unpack_in(place)?;
+        for (directory, place) in directories.into_iter().rev() {
+            unpack_directory(directory, place)?;
         }
         io::copy(archive.into_inner(), &mut io::sink())?;
         Ok(Self { volumes: names, ..Self::new(manifest, root)? })

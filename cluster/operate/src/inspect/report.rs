@@ -103,6 +103,7 @@ pub fn gather(cluster: &LocalCluster, filter: &mut dyn FnMut(&mut Value)) -> Rep
         Some(_) => survey.running(),
         None => survey.stopped(),
     }
+    survey.borrowed_volumes();
     survey.report
 }
 
@@ -139,6 +140,24 @@ impl Survey<'_, '_> {
     fn logs(&self, part: &str) -> String {
         let words = ["coracle logs", part, "--tail 30", self.commands.choice.as_str()];
         words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// A link to a place that is no cluster's is the user's own choice, and no problem.
+    fn borrowed_volumes(&mut self) {
+        let borrowed = data_dir::volumes::borrowed(&self.path.join(data_dir::VOLUMES));
+        for (entry, data) in borrowed.unwrap_or_default() {
+            let Some(owner) = data.ancestors().nth(2).filter(|path| data_dir::exists(path)) else {
+                continue;
+            };
+            let subject = format!("volume {}", entry.file_name().unwrap_or_default().display());
+            let message = format!(
+                "its data lies in another data directory, {}; stop its pods, and copy it here",
+                owner.display()
+            );
+            let [entry, data] = [&entry, &data].map(|path| quote(&path.to_string_lossy()));
+            let command = format!("rm {entry} && cp -a {data} {entry}");
+            self.add(&subject, "BorrowedVolume", &message, &command);
+        }
     }
 
     fn stopped(&mut self) {

@@ -11,6 +11,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
 use kubelet_lite::runtime::host::{mounts, tree};
+use local::data_dir::volumes::users;
 use local::data_dir::{self, Entry, HALF_REMOVED, OnRemoval, matches};
 use local::files::{self, cannot};
 
@@ -35,6 +36,7 @@ fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
     ensure!(data_dir::exists(directory), "{} is not a Coracle data directory", directory.display());
     let _lock = data_dir::hold(directory)?;
     require_no_mounts(directory, |_| false)?;
+    let lent = users::lent(directory)?;
     let format = Entry::Format.at(directory);
     kept.extend(base::textfile::read(&format)?.lines().skip(1).map(PathBuf::from));
     let lines = Vec::from_iter(kept.iter().map(|path| path.to_string_lossy()));
@@ -57,7 +59,12 @@ fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
             .filter(is_configuration)
             .map(|name| Path::new(Entry::Kubelet.name()).join(name)),
     );
-    let kept = kept.iter().map(|path| directory.join(path)).collect();
+    let mut kept: Vec<_> = kept.iter().map(|path| directory.join(path)).collect();
+    if !lent.is_empty() {
+        // A repetition needs the list of users too.
+        kept.push(Entry::Volumes.at(directory).join(users::FILE));
+        kept.extend(lent.into_iter().map(|lent| lent.path));
+    }
     let mut eraser = Eraser { kept, left: Vec::new() };
     eraser.empty(directory, Entry::named)?;
     eraser.left.iter().for_each(|path| println!("{}", path.display()));

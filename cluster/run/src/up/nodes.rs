@@ -176,6 +176,7 @@ impl Nodes {
             }
             crate::assembly::kubelet(&options.parts.kubelet, &mut config);
             config.local_volumes = options.local_volumes(data_dir.path()).map(|own| own.directory);
+            config.former_volumes = Some(local::data_dir::Entry::Volumes.at(data_dir.path()));
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));
                 config.is_alone = has_usual_grace(options).then(|| is_only_server(&cluster.store));

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use local::nodes::{DIRECTORY, Roster};
+use local::nodes::Roster;
 use settings::cluster::Settings;
 use tokio_util::sync::CancellationToken;
 
@@ -28,7 +28,6 @@ pub async fn claim_volumes(
     let claim = Claim {
         names: names.collect(),
         data_dir: data_dir.path().to_owned(),
-        kubelet: data_dir.kubelet(),
         further_nodes: Roster::read(data_dir.path())?.names(),
         node: options.host.name.clone(),
         // A server may have an empty directory left from an attempt at a volume that another has provisioned.
@@ -50,7 +49,6 @@ pub async fn claim_volumes(
 struct Claim {
     names: Vec<String>,
     data_dir: PathBuf,
-    kubelet: PathBuf,
     node: String,
     further_nodes: Vec<String>,
     takes_over: bool,
@@ -60,12 +58,8 @@ struct Claim {
 
 impl Claim {
     async fn perform(self) -> anyhow::Result<()> {
-        let Self { names, data_dir, kubelet, node, further_nodes, takes_over, store, done } = self;
+        let Self { names, data_dir, node, further_nodes, takes_over, store, done } = self;
         let (volumes, store) = (data_dir.join("volumes"), store.shared());
-        let others = further_nodes.iter().map(|name| data_dir.join(DIRECTORY).join(name));
-        for root in others.chain([kubelet]) {
-            relink(&root, &volumes).context("cannot update the pods' links to volumes")?;
-        }
         let place = super::volume_places::Place {
             data_dir: &data_dir,
             node: &node,
@@ -81,22 +75,6 @@ impl Claim {
         done.cancel();
         Ok(())
     }
-}
-
-/// Pods have links to their claims' volumes. In a copy of the directory they would lead into the original.
-fn relink(kubelet: &Path, volumes: &Path) -> std::io::Result<()> {
-    let plugins = children(&kubelet.join("pods")).flat_map(|pod| children(&pod.join("volumes")));
-    for link in plugins.flat_map(|plugin| children(&plugin)) {
-        let Ok(target) = fs::read_link(&link) else { continue };
-        let Some(own) = target.file_name().map(|name| volumes.join(name)) else { continue };
-        let is_provisioned = target.parent().is_some_and(|parent| parent.ends_with("volumes"));
-        if is_provisioned && own != target && own.is_dir() {
-            // After a crash in between, the kubelet makes the link.
-            fs::remove_file(&link)?;
-            std::os::unix::fs::symlink(own, &link)?;
-        }
-    }
-    Ok(())
 }
 
 fn children(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {

@@ -182,7 +182,7 @@ impl Volumes {
             let failed = |fault: Fault| {
                 setup::Error { volume: volume.name.clone(), reason: fault.to_string() }.to_string()
             };
-            let state = external::state(&scope.shared.layout, pod.uid(), volume).map_err(failed)?;
+            let state = external::state(&scope.shared, pod.uid(), volume).map_err(failed)?;
             if state == State::Ready {
                 continue;
             }

@@ -29,7 +29,7 @@ pub struct Source {
 }
 
 impl Source {
-    pub fn persistent(Bound { claim, volume }: Bound, csi: CsiSource, read_only: bool) -> Self {
+    pub fn persistent(Bound { claim, volume, .. }: Bound, csi: CsiSource, read_only: bool) -> Self {
         let (name, read_only) = (claim.spec.volume_name.clone(), read_only || csi.read_only);
         Self { name, spec: volume, csi, claim: Some(claim), read_only }
     }
@@ -162,8 +162,11 @@ mod tests {
         ] {
             let volume = VolumeSpec { access_modes: vec![mode.into()], ..Default::default() };
             let csi = CsiSource { fs_type: fs_type.into(), ..Default::default() };
-            let source =
-                Source::persistent(Bound { claim: Claim::default(), volume }, csi, read_only);
+            let source = Source::persistent(
+                Bound { claim: Claim::default(), volume, ..Bound::default() },
+                csi,
+                read_only,
+            );
             let takes = source
                 .takes_group(&DriverSpec { fs_group_policy: policy.into(), ..Default::default() });
             assert_eq!(takes, wanted, "{policy} {fs_type} {mode} {read_only}");

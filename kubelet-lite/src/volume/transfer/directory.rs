@@ -3,10 +3,11 @@
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use base::file::{optional, parent, sync_directory};
 use client::local_volume::PREFIX;
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 use serde::{Deserialize, Serialize};
 
 use super::{Archive, Owner, VOLUME, stream};
@@ -36,8 +37,15 @@ impl Directory {
             .then(|| Self { path: volumes.join(name), staging: volumes.join(STAGING).join(name) })
     }
 
+    /// Follows the link of a borrowed volume, but none that leads to something of another name.
+    fn data(&self) -> PathBuf {
+        let data = self.path.canonicalize().ok();
+        let data = data.filter(|data| data.file_name() == self.path.file_name());
+        data.unwrap_or_else(|| self.path.clone())
+    }
+
     pub fn content(&self) -> io::Result<Content> {
-        match optional(self.path.symlink_metadata())? {
+        match optional(self.data().symlink_metadata())? {
             None => Ok(Content::Missing),
             Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
             Some(_) if fs::read_dir(&self.path)?.next().is_none() => Ok(Content::Empty),
@@ -51,7 +59,7 @@ impl Directory {
         let outcome = self.content().and_then(|content| match content {
             Content::Missing => Err(io::Error::other("the volume has no directory")),
             Content::Empty | Content::Files => {
-                archive.add(&self.path, Path::new(VOLUME), Owner::Pods)
+                archive.add(&self.data(), Path::new(VOLUME), Owner::Pods)
             }
         });
         stream::end(archive, outcome)
@@ -81,6 +89,18 @@ impl Directory {
     }
 }
 
+/// Unpacks a directory's entry with its time of change, which `tar` restores only for files. Its content comes first.
+pub fn unpack_directory(mut entry: tar::Entry<'_, impl Read>, root: &Path) -> io::Result<()> {
+    if !entry.unpack_in(root)? {
+        return Ok(());
+    }
+    let mut path = root.to_owned();
+    path.extend(entry.path()?.components().filter(|part| matches!(part, Component::Normal(_))));
+    let time = Timespec { tv_sec: entry.header().mtime()?.cast_signed(), tv_nsec: 0 };
+    let times = Timestamps { last_access: time, last_modification: time };
+    Ok(utimensat(CWD, &path, &times, AtFlags::SYMLINK_NOFOLLOW)?)
+}
+
 /// Makes the directory [`VOLUME`] in `root` from a stream.
 pub fn unpack(input: &mut dyn Read, root: &Path) -> io::Result<()> {
     let (mut archive, mut directories) = (tar::Archive::new(input), Vec::new());
@@ -96,8 +116,8 @@ pub fn unpack(input: &mut dyn Read, root: &Path) -> io::Result<()> {
         entry.unpack_in(root).map(drop)
     })?;
     // After their content, because they may be read-only.
-    for mut directory in directories.into_iter().rev() {
-        directory.unpack_in(root)?;
+    for directory in directories.into_iter().rev() {
+        unpack_directory(directory, root)?;
     }
     tree::walk(root, |entry| match entry.metadata.is_symlink() {
         true => Ok(()),

@@ -15,5 +15,5 @@ mod stream;
 mod transfer_test;
 
 pub use archive::{Archive, Owner};
-pub use directory::{Content, Directory, unpack};
+pub use directory::{Content, Directory, unpack, unpack_directory};
 pub use stream::{VOLUME, end, read};

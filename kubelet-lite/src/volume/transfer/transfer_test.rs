@@ -45,7 +45,9 @@ fn links_in_volumes_stay_links() -> io::Result<()> {
     fs::hard_link(from.join(&long), from.join("second"))?;
     symlink(parent.path(), from.join("out"))?;
     nix::unistd::mkfifo(&from.join("pipe"), nix::sys::stat::Mode::S_IRWXU)?;
+    fs::File::open(&from)?.set_modified(std::time::UNIX_EPOCH)?;
     volume(parent.path(), "pvc-to").restore(&mut &saved(parent.path(), "pvc-from")?[..])?;
+    assert_eq!(to.metadata()?.mtime(), 0);
     assert_eq!(names(&to), [&long, "out", "second"]);
     assert_eq!(fs::read_link(to.join("out"))?, parent.path());
     let second = fs::metadata(to.join("second"))?;

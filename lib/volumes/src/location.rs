@@ -1,0 +1,215 @@
+//! The rule that finds a volume's data.
+
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs, io};
+
+use base::file::{list, optional, parent, sync_directory};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use objects::fields::text;
+use objects::local_volume::{OF_K3S, PREFIX, PROVISIONED_BY, PROVISIONER};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::{Origin, users};
+
+/// The fields of a PersistentVolume that decide where its data lies.
+#[derive(Clone, Debug)]
+pub struct Volume {
+    name: String,
+    provisioner: String,
+    /// The path of its `hostPath` or `local` source.
+    path: PathBuf,
+    /// Unix time.
+    created: i64,
+}
+
+impl Volume {
+    pub fn new(metadata: &ObjectMeta, path: &str) -> Self {
+        let provisioner = metadata.annotations.as_ref().and_then(|all| all.get(PROVISIONED_BY));
+        let created = metadata.creation_timestamp.as_ref();
+        Self {
+            name: metadata.name.clone().unwrap_or_default(),
+            provisioner: provisioner.cloned().unwrap_or_default(),
+            path: path.into(),
+            created: created.map_or(i64::MAX, |time| time.0.as_second()),
+        }
+    }
+
+    pub fn from_object(object: &Value) -> Self {
+        let metadata = ObjectMeta::deserialize(&object["metadata"]).unwrap_or_default();
+        let path = [text(object, "spec.hostPath.path"), text(object, "spec.local.path")].concat();
+        Self::new(&metadata, &path)
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Location {
+    /// The data is this entry of the node's directory of volumes.
+    Own(PathBuf),
+    /// The node uses data that lies elsewhere. `entry` is a link to it, or becomes one by [`borrow`].
+    Borrowed {
+        entry: PathBuf,
+        data: PathBuf,
+    },
+    Missing(Missing),
+    /// The volume is not the built-in provisioner's, so its path means what it says.
+    Unmanaged,
+}
+
+/// A volume whose data the node lacks. Its text continues a sentence that names the volume.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Missing {
+    pub entry: PathBuf,
+    /// The path that the PersistentVolume names, if that exists. It belongs to another directory.
+    pub foreign: Option<PathBuf>,
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "has no data in {}; ", self.entry.display())?;
+        match &self.foreign {
+            Some(foreign) => write!(
+                f,
+                "{} belongs to another directory and is not used: rename it, or a finished copy of it, to the first path",
+                foreign.display()
+            )?,
+            None => write!(f, "put its files there")?,
+        }
+        write!(f, ", or run `coracle restore --volumes` with a backup that has it")
+    }
+}
+
+/// Finds the data of `volume` for the node whose directory of volumes is `directory`. Changes nothing.
+pub fn locate(directory: &Path, volume: &Volume) -> io::Result<Location> {
+    let entry = client::local_volume::place(directory, &volume.name, volume.path.to_str());
+    if entry.file_name() != volume.path.file_name() {
+        return Ok(Location::Unmanaged);
+    }
+    if entry.is_dir() {
+        if entry.is_symlink() {
+            return Ok(Location::Borrowed { data: entry.canonicalize()?, entry });
+        }
+        return Ok(Location::Own(entry));
+    }
+    let foreign = Some(volume.path.clone()).filter(|path| path.is_dir());
+    let is_managed = match volume.provisioner.as_str() {
+        PROVISIONER => true,
+        // A local-path-provisioner that the user runs has this name too, and a directory of its own.
+        OF_K3S => users::is_held(parent(&volume.path))? || is_originals(directory, volume)?,
+        _ => false,
+    };
+    if !is_managed {
+        return Ok(Location::Unmanaged);
+    }
+    match foreign {
+        // A link that leads nowhere stands for a disk that is away, and the named path for older data.
+        Some(path) if !entry.is_symlink() && has_inherited(directory, volume)? => {
+            Ok(Location::Borrowed { entry, data: path.canonicalize()? })
+        }
+        foreign => Ok(Location::Missing(Missing { entry, foreign })),
+    }
+}
+
+/// An original that only an earlier release has run is on no list of users.
+fn is_originals(directory: &Path, volume: &Volume) -> io::Result<bool> {
+    let original = Origin::read(parent(directory))?.and_then(|origin| origin.copy_of);
+    let volumes = original.map(|original| original.join(crate::DIRECTORY));
+    Ok(volumes.is_some_and(|volumes| users::is_same(&volumes, parent(&volume.path))))
+}
+
+fn has_inherited(directory: &Path, volume: &Volume) -> io::Result<bool> {
+    let Some(origin) = Origin::read(parent(directory))? else { return Ok(true) };
+    Ok(origin.inherited_until.is_some_and(|until| volume.created <= until))
+}
+
+/// Records a [`Location::Borrowed`] on both sides. Idempotent.
+pub fn borrow(entry: &Path, data: &Path) -> io::Result<()> {
+    let directory = parent(entry);
+    if parent(data).ends_with(crate::DIRECTORY) || users::is_held(parent(data))? {
+        // A lender's disk that is full or read-only must not stop the pod. Each mount tries again.
+        let _ = users::add(parent(data), parent(directory));
+    }
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    match std::os::unix::fs::symlink(data, entry) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        linked => linked.and_then(|()| sync_directory(directory)),
+    }
+}
+
+/// The entries of a directory of volumes that lead out of it, each with the place of its data.
+pub fn borrowed(directory: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+    let mut found = Vec::new();
+    for entry in names(directory)?.iter().map(|name| directory.join(name)) {
+        if let Some(data) = optional(entry.canonicalize())?
+            && !data.starts_with(directory.canonicalize()?)
+        {
+            found.push((entry, data));
+        }
+    }
+    Ok(found)
+}
+
+/// The entries that have the name of a provisioned volume.
+pub(crate) fn names(directory: &Path) -> io::Result<Vec<String>> {
+    let names = list(directory)?.into_iter().filter_map(|name| name.into_string().ok());
+    Ok(names.filter(|name| name.starts_with(PREFIX)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_named_path_is_used_only_if_it_is_inherited_or_not_the_provisioners() -> io::Result<()> {
+        let new = Some(Origin::default());
+        let until = |time| Some(Origin { inherited_until: Some(time), copy_of: None });
+        for (origin, provisioner, named, has_own, wanted) in [
+            (new.clone(), PROVISIONER, "other/volumes/pvc-a", true, "Own"),
+            (until(5), PROVISIONER, "other/volumes/pvc-a", true, "Own"),
+            (new.clone(), PROVISIONER, "other/volumes/pvc-a", false, "Missing"),
+            (until(4), PROVISIONER, "other/volumes/pvc-a", false, "Missing"),
+            (until(5), PROVISIONER, "other/volumes/pvc-a", false, "Borrowed"),
+            (None, PROVISIONER, "other/volumes/pvc-a", false, "Borrowed"),
+            (new.clone(), OF_K3S, "other/volumes/pvc-a_shop_db", false, "Missing"),
+            (new.clone(), OF_K3S, "other/opt/pvc-a_shop_db", false, "Unmanaged"),
+            (new.clone(), "", "other/volumes/pvc-a", false, "Unmanaged"),
+            (new, PROVISIONER, "other/disk", true, "Unmanaged"),
+        ] {
+            let root = tempfile::tempdir()?;
+            let directory = root.path().join("volumes");
+            let path = root.path().join(named);
+            fs::create_dir_all(&path)?;
+            Origin::default().write(&root.path().join("other"))?;
+            if has_own {
+                fs::create_dir_all(directory.join("pvc-a"))?;
+            }
+            if let Some(origin) = &origin {
+                origin.write(root.path())?;
+            }
+            let volume =
+                Volume { name: "pvc-a".into(), provisioner: provisioner.into(), path, created: 5 };
+            let found = format!("{:?}", locate(&directory, &volume)?);
+            assert!(found.starts_with(wanted), "{origin:?} {volume:?}: {found}");
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_volume_is_lent_for_as_long_as_the_link_exists() -> io::Result<()> {
+        let root = tempfile::tempdir()?;
+        let user = root.path().canonicalize()?;
+        let lender = user.join("lender");
+        let entry = user.join("volumes/pvc-a");
+        let path = lender.join("volumes/pvc-a");
+        fs::create_dir_all(&path)?;
+        fs::create_dir_all(lender.join("volumes/pvc-b"))?;
+        borrow(&entry, &path)?;
+        borrow(&entry, &path)?;
+        assert_eq!(borrowed(parent(&entry))?, [(entry.clone(), path.clone())]);
+        assert_eq!(users::lent(&lender)?, [users::Lent { path, user }]);
+        fs::remove_file(entry)?;
+        assert!(users::lent(&lender)?.is_empty());
+        Ok(())
+    }
+}
