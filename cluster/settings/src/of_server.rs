@@ -117,8 +117,13 @@ pub struct VolumesPlace {
 }
 
 impl VolumesPlace {
-    /// Refuses if volumes lie elsewhere already.
+    /// Refuses if volumes lie elsewhere already, or if the disk is that of this directory's original.
     pub fn link(&self, data_dir: &Path) -> anyhow::Result<()> {
+        self.make_link(data_dir)?;
+        crate::cluster::volume_disks::take(data_dir, Vec::new())
+    }
+
+    fn make_link(&self, data_dir: &Path) -> anyhow::Result<()> {
         let Some(target) = self.volumes_dir.as_deref() else { return Ok(()) };
         let link = Entry::Volumes.at(data_dir);
         if files::is_same(&link, target) {
@@ -135,7 +140,7 @@ impl VolumesPlace {
             ),
             Err(_) => ensure!(
                 !link.exists() || std::fs::remove_dir(&link).is_ok(),
-                "--volumes-dir: {shown} has volumes; move them to {wanted}, or leave the setting out"
+                "--volumes-dir: {shown} has volumes; move them to {wanted} unless that has newer ones, or leave the setting out"
             ),
         }
         let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(target);

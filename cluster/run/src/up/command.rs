@@ -41,6 +41,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let mut options = Settings::of(record)?;
     let data_dir = DataDir::open(&options)?;
     if !inside::is_inside() {
+        settings::cluster::volume_disks::take_mounted(data_dir.path(), record)?;
         let chosen = isolated::choose(&keeping_version(record, data_dir.path())?, data_dir.path())?;
         if chosen != *record {
             options = Settings::of(&chosen)?;

@@ -19,6 +19,8 @@ pub mod registry;
 pub mod service_ranges;
 #[cfg(feature = "node")]
 pub mod services;
+#[cfg(feature = "node")]
+pub mod volume_disks;
 
 #[cfg(feature = "node")]
 pub use self::options::{Host, Settings};
