@@ -7,12 +7,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use kubelet_lite::volume::transfer::{self, Archive, Content, Owner, VOLUME};
+use local::data_dir::volumes::Location;
 use local::data_dir::{self, VOLUMES};
 use local::files;
 use local::nodes::Roster;
 
 use super::hook::{self, Group};
-use super::{Provisioned, Streams, thaw};
+use super::{Host, Provisioned, Streams, thaw};
 use crate::backup::Contents;
 use crate::backup::manifest::{DATA, Manifest, NODES};
 
@@ -34,15 +35,18 @@ pub struct Plan {
 }
 
 enum Source {
-    /// With its claim. The user's own files beside the volumes have none.
-    Here(Option<String>),
+    /// A path of this host. The user's own files beside the volumes have no claim.
+    Here {
+        path: PathBuf,
+        claim: Option<String>,
+    },
     Node(Provisioned),
 }
 
 impl Source {
     fn claim(&self) -> Option<&str> {
         match self {
-            Self::Here(claim) => claim.as_deref(),
+            Self::Here { claim, .. } => claim.as_deref(),
             Self::Node(volume) => Some(&volume.claim),
         }
     }
@@ -52,23 +56,45 @@ impl Plan {
     /// The volumes of this host alone.
     pub fn of_host(data_dir: &Path) -> anyhow::Result<Self> {
         let parent = files::optional(data_dir.join(VOLUMES).canonicalize())?;
-        let names = parent.as_deref().map(crate::restore::volume_names).transpose()?;
-        let sources = names.into_iter().flatten().map(|name| (name, Source::Here(None))).collect();
+        let mut sources = BTreeMap::new();
+        if let Some(parent) = &parent {
+            for name in crate::restore::volume_names(parent)? {
+                let path = parent.join(&name);
+                sources.insert(name, Source::Here { path, claim: None });
+            }
+        }
         let streams = data_dir::running(data_dir).map(|_| Streams::of_server(data_dir));
         Ok(Self { parent, sources, streams: streams.transpose()?.map(Arc::new), ..Self::default() })
     }
 
-    /// Adds the other volumes that the snapshot knows, and asks their nodes for them. One of this host is among them if
-    /// its disk is not mounted.
+    /// Takes each volume that the snapshot knows from where its pods have it. Nodes are asked for those that this host
+    /// cannot read.
     pub fn add_nodes(&mut self, contents: &Contents, manifest: &Manifest) -> anyhow::Result<()> {
-        let mut own_nodes = Roster::read(&manifest.data_dir)?.names();
-        own_nodes.push(manifest.node.clone());
+        let path = &manifest.data_dir;
+        let node = data_dir::node_name(path).unwrap_or_else(|| manifest.node.clone());
+        let roster = Roster::read(path)?;
+        // Only the mounts of isolated nodes matter, so other clusters do without readable settings.
+        let record =
+            if roster.isolated.is_some() { settings::Record::of_directory(path)? } else { None };
+        let host = Host::new(path, &node, roster, record.as_ref());
+        let nodes = contents.find("minions", &|_| true)?;
         // A node that is away costs one timeout.
         let mut failed = BTreeMap::<String, String>::new();
         let all = contents.find("persistentvolumes", &|_| true)?;
-        for volume in all.iter().filter_map(|(_, volume)| Provisioned::of(volume)) {
-            if let Some(source) = self.sources.get_mut(&volume.directory) {
-                *source = Source::Here(Some(volume.claim));
+        for (_, object) in &all {
+            let Some(volume) = Provisioned::of(object) else { continue };
+            // An entry of that name may be a copy that was left behind.
+            let has_entry = self.sources.remove(&volume.directory).is_some();
+            // The volumes of a node that was removed or renamed are still here.
+            let has_node = nodes.iter().any(|(_, node)| node["metadata"]["name"] == *volume.node);
+            let is_here = host.has_node(&volume.node) || has_entry && !has_node;
+            let location = is_here.then(|| host.locate(&volume, object)).transpose()?;
+            if let Some(Location::Borrowed { data, .. }) = &location {
+                eprintln!("note: {volume} is read from {}, outside of its node", data.display());
+            }
+            if let Some(Location::Own(path) | Location::Borrowed { data: path, .. }) = location {
+                let source = Source::Here { path, claim: Some(volume.claim) };
+                self.sources.insert(volume.directory, source);
             } else {
                 let begun = Instant::now();
                 let content = match failed.get(&volume.node) {
@@ -81,7 +107,7 @@ impl Plan {
                     }
                     // It is on its way out.
                     Ok(Content::Missing) if !volume.is_bound => {}
-                    Err(_) if !volume.is_bound && own_nodes.contains(&volume.node) => {}
+                    Err(_) if !volume.is_bound && is_here => {}
                     Ok(Content::Missing) => self.gaps.push(format!("{volume} has no directory")),
                     Err(error) => {
                         self.gaps.push(format!("{volume} cannot be read: {error:#}"));
@@ -138,13 +164,12 @@ impl Plan {
         source: &Source,
     ) -> anyhow::Result<()> {
         archive.forget_links();
-        let Source::Node(volume) = source else {
-            let path = self.parent.as_ref().expect("the names are from there").join(name);
-            return Ok(archive.add(
-                &path,
-                &Path::new(DATA).join(VOLUMES).join(name),
-                Owner::Pods,
-            )?);
+        let volume = match source {
+            Source::Node(volume) => volume,
+            Source::Here { path, .. } => {
+                let place = Path::new(DATA).join(VOLUMES).join(name);
+                return Ok(archive.add(path, &place, Owner::Pods)?);
+            }
         };
         let place = Path::new(NODES).join(&volume.node).join(name);
         let mut copy = || {
