@@ -8,6 +8,7 @@ use anyhow::{Context, ensure};
 use apiserver::access::Encryption;
 use certs::x509::{Certificate, PrivateKey};
 use local::choice::{ClusterChoice, Intent};
+use local::data_dir::volumes::{Location, Volume, locate};
 use local::data_dir::{self, Entry};
 use local::progress::Progress;
 use local::{files, quote};
@@ -161,22 +162,33 @@ fn release(objects: &mut Objects, data_dir: &Path, node: &str) -> anyhow::Result
             service["status"] = json!({"loadBalancer": {}});
         }
     })?;
-    objects.edit("persistentvolumes/", |volume| {
-        remove_finalizers(volume, is_ours);
-        let (name, is_here) = (
-            text(volume, "metadata.name").to_owned(),
-            volume.pointer(HOST).is_some_and(|host| host == node),
-        );
-        for source in ["spec.hostPath.path", "spec.local.path"].iter().filter(|_| is_here) {
-            let Some(Value::String(named)) = at_mut(volume, source) else { continue };
-            let own = client::local_volume::place(&Entry::Volumes.at(data_dir), &name, Some(named));
-            if let Some(real) =
-                own.canonicalize().ok().filter(|_| Path::new(named).file_name() == own.file_name())
-            {
-                *named = real.display().to_string();
-            }
+    for (key, mut volume) in objects.list("persistentvolumes/")? {
+        remove_finalizers(&mut volume, is_ours);
+        if volume.pointer(HOST).is_some_and(|host| host == node) {
+            write_real_path(&mut volume, data_dir)?;
         }
-    })
+        objects.put(&key, &volume)?;
+    }
+    Ok(())
+}
+
+/// Upstream's kubelet mounts the path that a volume names, also if that is another directory's.
+fn write_real_path(volume: &mut Value, data_dir: &Path) -> anyhow::Result<()> {
+    let real = match locate(&Entry::Volumes.at(data_dir), &Volume::from_object(volume))? {
+        Location::Own(entry) => entry.canonicalize()?,
+        Location::Borrowed { data, .. } => data,
+        Location::Missing(missing) => {
+            eprintln!("warning: PersistentVolume {} {missing}", text(volume, "metadata.name"));
+            missing.entry
+        }
+        Location::Unmanaged => return Ok(()),
+    };
+    for source in ["spec.hostPath.path", "spec.local.path"] {
+        if let Some(Value::String(named)) = at_mut(volume, source) {
+            *named = real.display().to_string();
+        }
+    }
+    Ok(())
 }
 
 fn steps(

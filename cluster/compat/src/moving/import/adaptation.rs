@@ -115,6 +115,13 @@ pub fn settle(
     if provisioners.count() > 0 && values.take("local-path-class").is_some() {
         notes.push("your own local-path-provisioner stays; import further servers with `--without local-path-class`".to_owned());
     }
+    let is_built_in = |class: &Value| class["provisioner"] == objects::local_volume::PROVISIONER;
+    if objects.list("storageclasses/")?.values().any(is_built_in)
+        && !given.has("no-local-volumes")
+        && values.take("no-local-volumes").is_some()
+    {
+        notes.push("the cluster has a class of Coracle's local volumes, which stay on; import further servers with `--without no-local-volumes`".to_owned());
+    }
     if objects.count("csidrivers/") > 0 {
         notes.push("CSI drivers look for the kubelet in /var/lib/kubelet; see docs/how-to/move-in.md for the link that they need".to_owned());
     }
