@@ -76,6 +76,54 @@ fn another_nodes_volume_is_saved_and_comes_back_unless_it_has_files() {
 }
 
 #[test]
+fn a_restored_copy_waits_for_its_volume_unless_an_earlier_release_has_run_it() {
+    let shell = Shell::new().with_data_dir("data");
+    let mut original = start(&shell);
+    let name = start_pod(&original, "db", json!({}));
+    shell.ok(&format!("echo first >data/volumes/{name}/rows; coracle backup file"));
+    original.stop().ok();
+    let said = shell.ok("coracle restore file --data-dir copy 2>&1");
+    assert!(said.contains("default/db") && said.contains("has no data in"), "{said}");
+    let mut copy = Up::containers().on_all_addresses().start_in(&shell.home().join("copy"));
+    shows("belongs to another directory", || kubectl(&copy, "get events").ok());
+
+    // Earlier releases do not write this file.
+    copy.stop().ok();
+    shell.ok("rm copy/volumes.json");
+    copy.restart();
+    shows("first", || kubectl(&copy, "exec db -- cat /d/rows").stdout);
+    assert!(shell.run("coracle status --data-dir copy").stdout.contains("another data directory"));
+    shell.ok("coracle rm --data-dir data; coracle backup --data-dir copy --volumes whole");
+    assert_eq!(shell.ok(&format!("tar xOf whole data/volumes/{name}/rows")), "first");
+    kubectl(&copy, "delete pod/db pvc/db").ok();
+    eventually("the end of the volume", || kubectl(&copy, "get pv -oname").ok().is_empty());
+    assert_eq!(shell.ok(&format!("cat data/volumes/{name}/rows")), "first");
+}
+
+#[test]
+fn a_mounted_disk_is_saved_keeps_its_newer_files_and_goes_to_no_copy() {
+    let shell = Shell::new().with_data_dir("data");
+    let mount = format!("--mount={}/disk:/var/local-path-provisioner", shell.home().display());
+    shell.ok("mkdir disk");
+    let up = Up::containers().arg("--isolated").arg(&mount);
+    let mut cluster = up.start_in(&shell.home().join("data"));
+    let name = start_pod(&cluster, "db", json!({}));
+    cluster.stop().ok();
+    shell.ok(&format!("mkdir data/volumes/{name}; echo saved >disk/{name}/rows"));
+    shell.ok(&format!("coracle backup file --volumes; echo newer >disk/{name}/rows"));
+
+    let said = shell.ok("coracle restore file --data-dir copy 2>&1");
+    assert!(said.contains("is left out of the settings"), "{said}");
+    assert_eq!(shell.ok("cat copy/volumes/*/rows"), "saved");
+    shell.refuses(&format!("coracle up -d --data-dir copy {mount}"), "this directory is a copy");
+
+    assert!(shell.ok("coracle restore file --force 2>&1").contains("keeps its files"));
+    assert_eq!(shell.ok("cat disk/*/rows"), "newer");
+    shell.ok(&format!("rm -r disk/{name}; coracle restore file --force"));
+    assert_eq!(shell.ok("cat disk/*/rows"), "saved");
+}
+
+#[test]
 fn post_hooks_run_after_a_backup_a_failure_and_a_signal() {
     let shell = Shell::new().with_data_dir("data");
     let cluster = start(&shell);

@@ -15,6 +15,7 @@ use settings::{Record, Recorded};
 use super::part::Part;
 use super::relocate::Relocation;
 use super::staging::{Staging, replace_store};
+use super::volume_placement::{Placement, end_inheritance};
 use super::{lost_volumes, target};
 use crate::backup::manifest::Manifest;
 use crate::backup::{Fault, Source, Unpacked, inputs};
@@ -119,6 +120,7 @@ fn restore_snapshot(file: &Path, cluster: &Cluster) -> anyhow::Result<Record> {
         "the cluster uses an external etcd; restore that with etcdutl"
     );
     Progress::during("restoring the store", || replace_store(path, file))?;
+    end_inheritance(path)?;
     println!("restored the store of {} from {}", path.display(), file.display());
     eprintln!(
         "note: a bare snapshot has no keys and no settings. Kubeconfigs and tokens stay valid only with their cluster's \
@@ -245,6 +247,7 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
         values.overlay(record.values);
         record.values = values;
     }
+    let mut volumes = Placement::begin(staging, unpacked, path)?.perform(&mut record)?;
     if record.external_etcd()?.is_some() {
         files::rename(snapshot, &staging.entry(ETCD_SNAPSHOT))?;
         println!(
@@ -259,7 +262,6 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
         let kept = first.unwrap_or_else(|| node_name::node_name_of(path));
         let node = record.node_name().unwrap_or(&kept);
         files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;
-        let mut volumes = files::names(&staging.volumes())?;
         // Isolated nodes have them at the same path wherever the directory is.
         volumes.retain(|_| roster.isolated.is_none());
         let further_nodes = roster.names();

@@ -9,6 +9,7 @@ mod relocate;
 mod selection;
 mod staging;
 mod target;
+mod volume_placement;
 
 pub use self::command::{Arguments, run};
 pub use self::staging::{Staging, replace_store};
