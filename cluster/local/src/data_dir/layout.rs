@@ -120,6 +120,8 @@ entries! {
     Inputs                  "restored-inputs"           Otherwise   Tree;
     Staging                 "restoring"                 Never       Tree;
     Replaced                "replaced-#-#-#"            Never       Nested;
+    Exchange                "exchange.json"             Never       File;
+    RestoredFrom            "restored-from"             Never       File;
     EtcdSnapshot            "etcd-snapshot.db"          Never       File;
     Upgrade                 "upgrade"                   Never       Only(BEFORE_UPGRADE);
     NextUpgrade             "upgrade.next"              Never       Tree;
