@@ -22,7 +22,7 @@ mod volumes;
 
 pub use self::backup::follow_move;
 pub use self::backup::opened::open as open_backup;
-pub use self::backup::snapshot::save as save_snapshot;
+pub use self::backup::snapshot::save_best as save_snapshot;
 pub use self::command::{Command, Host, run};
 pub use self::instance::readiness;
 pub use self::restore::{Staging, is_occupied};

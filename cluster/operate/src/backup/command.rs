@@ -21,7 +21,7 @@ use super::source::PIPE;
 use super::{Source, series};
 use crate::cluster::Cluster;
 use crate::encryption::{self, RecipientFlags, Recipients};
-use crate::repository::{Location, Repository};
+use crate::repository::{Location, Repository, Writer};
 
 #[derive(Debug, clap::Args)]
 // The subcommands work on backups, and would ignore a cluster.
@@ -40,10 +40,10 @@ pub struct Arguments {
     recipients: RecipientFlags,
     #[command(flatten)]
     location: Location,
-    /// Afterwards remove all but the N latest backups of the repository
+    /// Afterwards remove all but the N latest backups of this cluster; those of its copies stay
     #[arg(long, value_name = "N", requires = "repository")]
     keep: Option<NonZeroUsize>,
-    /// Back up at this interval until stopped, counted from the repository's latest backup
+    /// Back up at this interval until stopped, counted from the cluster's latest backup in the repository
     #[arg(long, value_name = "DURATION", requires = "repository", value_parser = crate::command::duration)]
     every: Option<Duration>,
 }
@@ -64,9 +64,12 @@ enum Command {
     Prune {
         #[command(flatten)]
         location: Location,
-        /// Number of latest backups to keep
-        #[arg(long, value_name = "N")]
-        keep: NonZeroUsize,
+        /// Number of latest backups to keep of each line; a cluster and its copies have one each
+        #[arg(long, value_name = "N", required_unless_present = "drop_line")]
+        keep: Option<NonZeroUsize>,
+        /// Remove all backups of this line, such as that of a finished restore drill
+        #[arg(long, value_name = "LINE", conflicts_with = "keep")]
+        drop_line: Option<u32>,
     },
 }
 
@@ -77,7 +80,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             let found = Progress::during("checking the backup", || source.verify());
             found.map(|found| println!("intact: {found}"))
         }
-        Some(Command::Prune { location, keep }) => series::prune(&location.open()?, Some(*keep)),
+        Some(Command::Prune { location, drop_line: Some(line), .. }) => {
+            location.open()?.drop_line(*line).map(|names| series::report_removed(&names))
+        }
+        Some(Command::Prune { location, keep, .. }) => {
+            series::prune(&location.open()?, None, *keep)
+        }
         None => create(arguments),
     }
 }
@@ -100,14 +108,41 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
         let default = PathBuf::from(format!("coracle-{}.tar.gz{ending}", output::stamp()));
         let file = arguments.file.as_ref().unwrap_or(&default);
         check_file(file, recipients)?;
-        return to_file(&begin()?, file, recipients);
+        let backup = begin()?;
+        refuse_older(file, &backup.manifest)?;
+        return to_file(&backup, file, recipients);
     }
     if let Some(interval) = arguments.every {
-        return series::repeat(location, interval, *keep, recipients, &begin);
+        let writer = || {
+            let path = &cluster.local.data_dir;
+            local::data_dir::require(path)?;
+            Writer::from_directory(path, &cluster.last_record().ok().flatten().unwrap_or_default())
+        };
+        return series::repeat(location, interval, *keep, recipients, &writer, &begin);
     }
     let repository = location.open()?;
-    series::save(&repository, &begin()?, recipients)?;
-    series::prune(&repository, *keep)
+    let line = series::save(&repository, &begin()?, recipients)?;
+    series::prune(&repository, Some(line), *keep)
+}
+
+/// Keeps a restored copy, and a member that is behind, from overwriting a later state of the cluster. An encrypted
+/// file does not tell its state.
+fn refuse_older(path: &Path, new: &Manifest) -> anyhow::Result<()> {
+    if path == Path::new(PIPE) || !path.is_file() {
+        return Ok(());
+    }
+    let Ok(old) = Manifest::read(&mut GzDecoder::new(files::open(path)?)) else { return Ok(()) };
+    let is_behind = new.may_be_behind
+        && new.writer.cluster == old.writer.cluster
+        && new.revision < old.revision;
+    let is_known = old.writer.cluster.is_some();
+    ensure!(
+        !(is_known && (is_behind || new.writer.is_copy_behind(&old.writer, old.revision))),
+        "{} is a backup from {} with writes that this directory lacks; choose another name",
+        path.display(),
+        output::printable(&old.writer.place)
+    );
+    Ok(())
 }
 
 fn check_file(path: &Path, recipients: Option<&Recipients>) -> anyhow::Result<()> {
@@ -161,20 +196,34 @@ fn to_file(backup: &Backup, path: &Path, recipients: Option<&Recipients>) -> any
 
 fn list(repository: &Repository, format: OutputFlag) -> anyhow::Result<()> {
     let (mut rows, mut objects) = (Vec::new(), Vec::new());
+    let lines = repository.lines()?;
+    let has_copies = lines.numbers().len() > 1;
     for name in repository.names()? {
         let index = repository.index(&name)?;
+        let lineage = lines.0.iter().find(|it| it.name == name).map(|it| &it.lineage);
+        let line = lineage.map(|lineage| lineage.line);
+        let place = lineage.and_then(|lineage| Some(lineage.writer.as_ref()?.place.as_str()));
         objects.push(json!({
             "name": name, "sizeBytes": index.size, "addedBytes": index.added, "content": index.content,
-            "encrypted": index.is_encrypted(),
+            "encrypted": index.is_encrypted(), "line": line, "from": place,
         }));
         let content =
             format!("{}{}", index.content, if index.is_encrypted() { ", encrypted" } else { "" });
-        rows.push(vec![name, output::size(index.size), output::size(index.added), content]);
+        let mut row = vec![name, output::size(index.size), output::size(index.added), content];
+        if has_copies {
+            row.push(line.map_or("-".to_owned(), |line| line.to_string()));
+            row.push(output::printable(place.unwrap_or("-")));
+        }
+        rows.push(row);
     }
     ensure!(!rows.is_empty(), "--repository has no backup");
     if format.is_json() {
         return output::json(&objects);
     }
-    output::table(&["NAME", "SIZE", "ADDED", "CONTENT"], rows);
+    let mut header = vec!["NAME", "SIZE", "ADDED", "CONTENT"];
+    if has_copies {
+        header.extend(["LINE", "FROM"]);
+    }
+    output::table(&header, rows);
     Ok(())
 }

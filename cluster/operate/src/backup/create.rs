@@ -14,8 +14,9 @@ use settings::{Record, Recorded, Role};
 use store::snapshot::SnapshotFormat;
 
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
+use super::snapshot::{Accept, Freshness};
 use super::unpacked::TOKEN_KEY;
-use super::{Contents, Unpacked, inputs, snapshot};
+use super::{Contents, Unpacked, inputs, pull_records, snapshot};
 use crate::cluster::Cluster;
 use crate::{repository, volumes};
 
@@ -30,7 +31,7 @@ pub struct Extras {
     /// Include the container images of this host
     #[arg(long)]
     pub images: bool,
-    /// Save a backup that lacks files, keys or volumes; it is marked, and does not count for --keep
+    /// Save a backup that lacks files, keys, volumes or the latest writes; it is marked, and pushes out no complete one
     #[arg(long)]
     pub allow_incomplete: bool,
 }
@@ -51,8 +52,13 @@ impl Backup {
         anyhow::ensure!(!data_dir::is_agent(path), "this is an agent; back up one of the servers");
         let scratch = files::scratch()?;
         let (file, data) = (scratch.path().join(SNAPSHOT), scratch.path().join(DATA));
-        let save = || snapshot::save(path, &file, SnapshotFormat::Coracle);
-        Progress::during("taking a snapshot of the store", save)?;
+        let accept = if extras.allow_incomplete { Accept::Any } else { Accept::BestAvailable };
+        let save = || snapshot::take(path, &file, SnapshotFormat::Coracle, accept);
+        let freshness = Progress::during("taking a snapshot of the store", save)?;
+        let may_be_behind = freshness == Freshness::MayBeBehind;
+        if may_be_behind {
+            eprintln!("warning: {}", snapshot::BEHIND_WARNING);
+        }
         let status = store::snapshot::status(&file)?;
         files::private_directory(&data)?;
         for entry in Entry::ALL.iter().filter(|entry| entry.in_backup() == InBackup::Always) {
@@ -78,6 +84,8 @@ impl Backup {
             created: jiff::Timestamp::now().as_second(),
             node: record.node_name().map_or_else(|| node_name::node_name_of(path), str::to_owned),
             data_dir: path.to_owned(),
+            writer: repository::Writer::from_directory(path, &record)?,
+            may_be_behind,
             arguments: CommandLine(
                 [vec![record.role.name().to_owned()], record.values.words()].concat(),
             ),
@@ -137,6 +145,7 @@ impl Backup {
             for name in ["index.json", "blobs"].map(|name| Path::new(IMAGES).join(name)) {
                 archive.add(&path.join(&name), &data.join(&name), Owner::Cluster)?;
             }
+            pull_records::add(&mut archive, path)?;
         }
         self.volumes.write(&mut archive)?;
         Ok(archive.finish()?)

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use settings::Record;
 
 use super::inputs::Inputs;
+use crate::repository::{MAY_BE_BEHIND, Writer};
 
 pub const FORMAT: u32 = 1;
 pub const MANIFEST: &str = "backup.json";
@@ -43,6 +44,12 @@ pub struct Manifest {
     /// Names of the cluster's flags that `settings` leaves out.
     #[serde(default)]
     pub omitted_flags: Vec<String>,
+    /// Empty in the backups of earlier releases.
+    #[serde(default)]
+    pub writer: Writer,
+    /// True if no quorum has confirmed the state.
+    #[serde(default)]
+    pub may_be_behind: bool,
     pub revision: i64,
     pub keys: i64,
     pub volumes: bool,
@@ -77,7 +84,8 @@ impl std::fmt::Display for Manifest {
             (true, others) => format!(", volumes ({others} of other nodes)"),
         };
         let images = if self.images { ", images" } else { "" };
+        let behind = if self.may_be_behind { MAY_BE_BEHIND } else { "" };
         let mark = if self.inputs.gaps.is_empty() { "" } else { crate::repository::INCOMPLETE };
-        write!(f, "{} keys at revision {}{volumes}{images}{mark}", self.keys, self.revision)
+        write!(f, "{} keys at revision {}{volumes}{images}{behind}{mark}", self.keys, self.revision)
     }
 }

@@ -14,13 +14,15 @@ pub mod contents;
 mod create;
 pub mod inputs;
 pub mod manifest;
+pub mod member;
 mod moved_inputs;
 pub mod opened;
+pub mod pull_records;
 mod references;
 mod series;
 pub mod snapshot;
 mod source;
-mod trial;
+pub mod trial;
 mod unpacked;
 
 pub use self::command::{Arguments, run};

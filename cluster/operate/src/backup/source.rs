@@ -32,6 +32,9 @@ pub struct Source {
     /// The content of a pipe, once [`Self::file`] has been asked for it.
     #[arg(skip)]
     spool: OnceLock<Scratch>,
+    /// Its name in the repository, which must stay the same while a command reads it several times.
+    #[arg(skip)]
+    found: OnceLock<String>,
 }
 
 impl Source {
@@ -41,8 +44,8 @@ impl Source {
             true => (Location::at(Some(&choice.place))?, choice.name.as_ref().map(PathBuf::from)),
             false => (Location::at(None)?, Some(choice.place.clone())),
         };
-        let (identities, spool) = Default::default();
-        Ok(Self { backup, location, identity: choice.identity.clone(), identities, spool })
+        let (identities, spool, found) = Default::default();
+        Ok(Self { backup, location, identity: choice.identity.clone(), identities, spool, found })
     }
 
     fn identities(&self) -> anyhow::Result<&Identities> {
@@ -114,8 +117,15 @@ impl Source {
             return consume(&mut stream).with_context(files::cannot("use the backup", file));
         }
         let repository = self.location.open()?;
-        let name = repository.find(self.backup.as_ref().map(|name| name.display().to_string()))?;
-        let stream = repository.read(&name, self.identities()?);
+        let name = match self.found.get() {
+            Some(name) => name,
+            None => {
+                let name =
+                    repository.find(self.backup.as_ref().map(|it| it.display().to_string()))?;
+                self.found.get_or_init(|| name)
+            }
+        };
+        let stream = repository.read(name, self.identities()?);
         stream
             .and_then(|mut stream| consume(&mut stream))
             .context(format!("cannot use the backup {name}"))

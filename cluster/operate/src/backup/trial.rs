@@ -3,6 +3,7 @@
 //! An apiserver refuses to start with an object that it cannot decrypt. So one is started, without any network,
 //! on the encrypted objects alone: the verdict is that of a restored cluster.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -27,6 +28,10 @@ pub enum Fault {
         "it lacks the key that decrypts {0}, which belongs in the file of --encryption-provider-config or into pki/encryption.yaml"
     )]
     NoKey(String),
+    #[error(
+        "{0} is not encrypted, and the EncryptionConfiguration lacks the provider identity, which reads it"
+    )]
+    NoIdentity(String),
 }
 
 /// The part of a store that a check needs.
@@ -37,14 +42,23 @@ pub struct Trial {
     prefix: String,
     encrypted: Vec<PutRequest>,
     definitions: Vec<PutRequest>,
+    /// One object in clear text of each resource, by its folder. Only the provider `identity` reads them.
+    plain: BTreeMap<String, PutRequest>,
     behind_kms: usize,
+    /// The key of one object for each name of a KMS provider.
+    kms_providers: BTreeMap<String, String>,
 }
 
 impl Trial {
     /// Restores the snapshot beside itself, and reads all objects. `prefix` stands for `/registry`.
     pub fn read(snapshot: &Path, prefix: &str) -> anyhow::Result<Self> {
+        Self::read_in(snapshot, prefix, files::parent(snapshot))
+    }
+
+    /// The same in the directory `scratch`, for a snapshot of the user's.
+    pub fn read_in(snapshot: &Path, prefix: &str, scratch: &Path) -> anyhow::Result<Self> {
         let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
-        let directory = tempfile::tempdir_in(files::parent(snapshot))?;
+        let directory = tempfile::tempdir_in(scratch)?;
         store::snapshot::restore(snapshot, &directory, Default::default(), &|_| {})?;
         let config = store::Config { data_dir: Some(directory.path().into()), ..unlimited() };
         wait::runtime()?.block_on(async {
@@ -73,8 +87,12 @@ impl Trial {
     }
 
     fn sort(&mut self, object: PutRequest) {
-        if object.value.starts_with(super::contents::BEHIND_KMS) {
+        let key = String::from_utf8_lossy(&object.key).into_owned();
+        if let Some(rest) = object.value.strip_prefix(super::contents::BEHIND_KMS) {
             self.behind_kms += 1;
+            // The version comes first.
+            let name = rest.split(|byte| *byte == b':').nth(1).unwrap_or_default();
+            self.kms_providers.entry(String::from_utf8_lossy(name).into()).or_insert(key);
         } else if apiserver::is_encrypted(&object.value) {
             self.encrypted.push(object);
         } else if object.key.starts_with(b"/registry/apiextensions.k8s.io/") {
@@ -84,30 +102,46 @@ impl Trial {
             let namespace = namespace.or_else(|| objects::protobuf::decode(&object.value).ok());
             self.uid =
                 namespace.and_then(|found| Some(found["metadata"]["uid"].as_str()?.to_owned()));
+        } else {
+            self.plain.entry(resource_folder(&key)).or_insert(object);
         }
     }
 
     /// Decrypts the encrypted objects with the EncryptionConfiguration `keys`.
     pub fn decrypt(mut self, keys: &Path) -> anyhow::Result<()> {
+        for (name, key) in &self.kms_providers {
+            anyhow::ensure!(has_kms_provider(keys, name), Fault::NoKey(key.clone()));
+        }
         if self.behind_kms > 0 {
             eprintln!(
                 "note: {} objects are not checked: their key is in the KMS, and in no backup",
                 self.behind_kms
             );
         }
-        let Some(first) = self.encrypted.first() else { return Ok(()) };
-        anyhow::ensure!(keys.exists(), Fault::NoKey(String::from_utf8_lossy(&first.key).into()));
-        // Definitions are slow to load, and only custom resources need them.
-        if self.encrypted.iter().all(|object| object.key.starts_with(b"/registry/secrets/")) {
-            self.definitions.clear();
+        if !keys.exists() {
+            let Some(first) = self.encrypted.first() else { return Ok(()) };
+            anyhow::bail!(Fault::NoKey(String::from_utf8_lossy(&first.key).into()));
         }
         let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
-        apiserver::set_dialer(|_, _| Box::pin(async { Err(io::ErrorKind::NetworkDown.into()) }));
         let scratch = files::scratch()?;
         let copy = scratch.path().join(keys.file_name().unwrap_or_default());
         let keys = write_without_kms(keys, &copy, &self.prefix);
         let keys = keys.context("cannot use its encryption keys")?;
-        wait::runtime()?.block_on(async {
+        let runtime = wait::runtime()?;
+        for object in std::mem::take(&mut self.plain).into_values() {
+            if runtime.block_on(keys.reveal(&object.key, object.value.clone()))?.is_none() {
+                self.encrypted.push(object);
+            }
+        }
+        if self.encrypted.is_empty() {
+            return Ok(());
+        }
+        // Definitions are slow to load, and only custom resources need them.
+        if self.encrypted.iter().all(|object| object.key.starts_with(b"/registry/secrets/")) {
+            self.definitions.clear();
+        }
+        apiserver::set_dialer(|_, _| Box::pin(async { Err(io::ErrorKind::NetworkDown.into()) }));
+        runtime.block_on(async {
             let store = Embedded::open(unlimited()).await?;
             let outcome = self.start(store.clone(), keys).await;
             store.shutdown().await;
@@ -124,10 +158,31 @@ impl Trial {
         let mut config = apiserver::Config::new(store, "10.96.0.0/12".parse()?, address);
         (config.access.encryption, config.shares_store) = (Some(keys), true);
         match ApiServer::new(config).await {
+            Err(apiserver::Error::Undecryptable { key, provider }) if provider == "identity" => {
+                Err(Fault::NoIdentity(key).into())
+            }
             Err(apiserver::Error::Undecryptable { key, .. }) => Err(Fault::NoKey(key).into()),
             started => started.map(drop).context("its objects cannot be decrypted with its keys"),
         }
     }
+}
+
+/// The part of a key that names its resource, such as `secrets` or `example.com/widgets`.
+fn resource_folder(key: &str) -> String {
+    let mut parts = key.split('/').skip(2);
+    let first = parts.next().unwrap_or_default();
+    if first.contains('.') || first == "services" {
+        return format!("{first}/{}", parts.next().unwrap_or_default());
+    }
+    first.to_owned()
+}
+
+fn has_kms_provider(keys: &Path, name: &str) -> bool {
+    let text = base::textfile::read(keys).unwrap_or_default();
+    let document = findings::parse_yaml::<Value>(&text).unwrap_or_default();
+    let entries = document["resources"].as_array().into_iter().flatten();
+    let mut providers = entries.filter_map(|entry| entry["providers"].as_array()).flatten();
+    providers.any(|provider| provider["kms"]["name"] == name)
 }
 
 /// The cluster's own store has accepted these objects, whatever its limits are.

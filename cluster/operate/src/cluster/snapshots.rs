@@ -30,15 +30,13 @@ pub fn save(cluster: &Cluster) -> anyhow::Result<()> {
 /// Leaves the cluster stopped.
 pub fn restore(cluster: &Cluster, name: &Path) -> anyhow::Result<()> {
     let (file, settings) = (cluster.directory().join(DIRECTORY).join(name), cluster.settings()?);
-    ensure!(
-        cluster.record(&settings)?.external_etcd()?.is_none(),
-        "restore an external etcd with etcdutl"
-    );
-    store::snapshot::status(&file).context("the cluster is left as it is")?;
+    let record = cluster.record(&settings)?;
+    ensure!(record.external_etcd()?.is_none(), "restore an external etcd with etcdutl");
+    let replacement = restore::Replacement::open(&file, &record, &cluster.local.data_dir)
+        .context("the cluster is left as it is")?;
     cluster.require_own_process()?;
     cluster.stop()?;
-    restore::replace_store(&cluster.local.data_dir, &file)?;
-    Ok(())
+    replacement.install(&cluster.local.data_dir)
 }
 
 impl Cluster {

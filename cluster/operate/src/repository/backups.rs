@@ -11,12 +11,16 @@ use serde::{Deserialize, Serialize};
 
 use super::chunker::Chunker;
 use super::chunks::{Reading, Sealing, Writing};
+use super::lines::{Lineage, Lines, Listed};
 use super::lock::{BACKUP, PRUNE};
 use super::storage::Storage;
 use crate::encryption::Identities;
 
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
+const LINES: &str = "lines";
+/// Part of the summary of a backup that no quorum has confirmed.
+pub const MAY_BE_BEHIND: &str = ", may be behind";
 /// End of the summary of a backup that has failed its check. Earlier releases refuse a further field.
 pub const INCOMPLETE: &str = ", incomplete";
 
@@ -42,6 +46,12 @@ impl Index {
     pub fn is_encrypted(&self) -> bool {
         self.key.is_some()
     }
+
+    /// The summary is the only place where all releases have it in the clear.
+    fn revision(&self) -> Option<i64> {
+        let (_, rest) = self.content.split_once(" at revision ")?;
+        rest.split(',').next()?.parse().ok()
+    }
 }
 
 impl Repository {
@@ -54,12 +64,69 @@ impl Repository {
         Ok(names)
     }
 
+    pub fn lines(&self) -> anyhow::Result<Lines> {
+        // In this order, because a backup's lineage is written before its index.
+        let mut names = self.names()?;
+        let placed = self.0.list(LINES)?;
+        names.retain(|name| super::names::parse(name).is_some());
+        let mut listed = Vec::new();
+        for name in names {
+            match self.listed(&name, &placed) {
+                Ok(backup) => listed.push(backup),
+                // Another server may prune meanwhile.
+                Err(_) if !self.names()?.contains(&name) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Lines(listed))
+    }
+
+    fn listed(&self, name: &str, placed: &[String]) -> anyhow::Result<Listed> {
+        let file = format!("{name}.json");
+        let mut backup = Listed { name: name.to_owned(), is_incomplete: true, ..Listed::default() };
+        if placed.contains(&file) {
+            backup.lineage =
+                serde_json::from_slice(&self.0.get(LINES, &file)?).with_context(|| {
+                    format!("{LINES}/{file} is damaged; move {BACKUPS}/{file} away")
+                })?;
+        }
+        // A damaged index stops pruning, but neither new backups nor the restore of others.
+        if let Ok(index) = serde_json::from_slice::<Index>(&self.0.get(BACKUPS, &file)?) {
+            backup.revision = index.revision().unwrap_or_default();
+            backup.is_incomplete = index.content.ends_with(INCOMPLETE);
+            backup.may_be_behind = index.content.contains(MAY_BE_BEHIND);
+        }
+        Ok(backup)
+    }
+
     /// Checks a name, or returns that of the latest backup.
     pub fn find(&self, name: Option<String>) -> anyhow::Result<String> {
         let mut names = self.names()?;
-        let Some(name) = name else { return names.pop().with_context(|| self.emptiness()) };
-        ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup ls`");
-        Ok(name)
+        if let Some(name) = name {
+            ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup ls`");
+            return Ok(name);
+        }
+        let lines = self.lines()?;
+        if lines.0.is_empty() {
+            return names.pop().with_context(|| self.emptiness());
+        }
+        let heads: Vec<String> =
+            lines.numbers().iter().filter_map(|line| lines.head(*line)).map(shown).collect();
+        let latest = lines.latest().with_context(|| {
+            format!(
+                "the repository has backups of a cluster and of its copies, so name the one to use. The latest of \
+                 each are:\n  {}",
+                heads.join("\n  ")
+            )
+        })?;
+        if heads.len() > 1 {
+            eprintln!(
+                "note: the repository has {} lines of backups; using {}",
+                heads.len(),
+                shown(latest)
+            );
+        }
+        Ok(latest.name.clone())
     }
 
     /// A server's scheduled backups lie one level below the place that its flag names.
@@ -96,6 +163,7 @@ impl Repository {
         &self,
         name: &str,
         content: &str,
+        lineage: &Lineage,
         sealing: Option<&Sealing<'_>>,
         write: &dyn Fn(&mut dyn Write) -> anyhow::Result<()>,
     ) -> anyhow::Result<Index> {
@@ -130,6 +198,7 @@ impl Repository {
         let json = serde_json::to_vec(&index)?;
         // A backup that cannot be read must not count as made.
         super::storage::check_size(json.len() as u64, "the index of this backup")?;
+        self.0.put(LINES, &format!("{name}.json"), serde_json::to_vec(lineage)?)?;
         self.0.put(BACKUPS, &format!("{name}.json"), json)?;
         Ok(index)
     }
@@ -151,22 +220,34 @@ impl Repository {
         })
     }
 
-    /// Removes all but the latest backups and returns their names. Their chunks stay until the next time if
-    /// a backup is under way.
-    pub fn prune(&self, keep: NonZeroUsize) -> anyhow::Result<Vec<String>> {
-        let mut old = self.names()?;
-        ensure!(!old.is_empty(), "--repository has no backup");
+    /// Removes all but the latest backups of one line, or of each, and returns their names.
+    pub fn prune(&self, only: Option<u32>, keep: NonZeroUsize) -> anyhow::Result<Vec<String>> {
+        let lines = self.lines()?;
+        let numbers = only.map_or_else(|| lines.numbers(), |line| [line].into());
+        self.remove(numbers.into_iter().flat_map(|line| lines.surplus(line, keep)).collect())
+    }
+
+    /// Removes all backups of a line, unless it is the only one, and returns their names.
+    pub fn drop_line(&self, line: u32) -> anyhow::Result<Vec<String>> {
+        let lines = self.lines()?;
+        let numbers = lines.numbers();
+        ensure!(
+            numbers.contains(&line),
+            "--repository has no line {line}; see `coracle backup ls`"
+        );
+        ensure!(numbers.len() > 1, "line {line} is the only one of --repository; use --keep");
+        self.remove(lines.backups(line).map(|backup| backup.name.clone()).collect())
+    }
+
+    /// The chunks stay until the next time if a backup is under way.
+    fn remove(&self, old: Vec<String>) -> anyhow::Result<Vec<String>> {
+        let names = self.names()?;
+        ensure!(!names.is_empty(), "--repository has no backup");
         // A file that is no backup must neither count as one nor be removed.
-        old.iter().try_for_each(|name| self.index(name).map(drop))?;
-        old.retain(|name| super::names::parse(name).is_some());
-        let mut kept = 0;
-        while kept < keep.get()
-            && let Some(name) = old.pop()
-        {
-            kept += usize::from(!self.index(&name)?.content.ends_with(INCOMPLETE));
-        }
+        names.iter().try_for_each(|name| self.index(name).map(drop))?;
         for name in &old {
             self.0.delete(BACKUPS, &format!("{name}.json"))?;
+            self.0.delete(LINES, &format!("{name}.json"))?;
         }
         self.remove_unused_chunks()?;
         Ok(old)
@@ -188,6 +269,12 @@ impl Repository {
         let mut due = unused.iter().take_while(|_| started.elapsed() < PRUNE.lifetime / 2);
         due.try_for_each(|chunk| self.0.delete(CHUNKS, chunk))
     }
+}
+
+fn shown(backup: &Listed) -> String {
+    let Lineage { line, writer, .. } = &backup.lineage;
+    let place = writer.as_ref().map_or("an earlier release", |writer| &writer.place);
+    format!("{} (line {line}, from {})", backup.name, local::output::printable(place))
 }
 
 fn is_digest(name: &str) -> bool {

@@ -6,6 +6,7 @@ use std::num::NonZeroUsize;
 use anyhow::Result;
 use local::files;
 
+use super::lines::Lineage;
 use super::lock::BACKUP;
 use super::storage::Directory;
 use super::{Owner, Repository, Sealing, names};
@@ -21,7 +22,9 @@ fn repository() -> Result<(Repository, local::janitor::Scratch)> {
 }
 
 fn save(repository: &Repository, name: &str, bytes: &[u8]) -> Result<u64> {
-    Ok(repository.save(name, "", None, &|output| Ok(output.write_all(bytes)?))?.added)
+    Ok(repository
+        .save(name, "", &Lineage::default(), None, &|output| Ok(output.write_all(bytes)?))?
+        .added)
 }
 
 fn read(repository: &Repository, name: &str) -> Result<Vec<u8>> {
@@ -42,7 +45,7 @@ fn an_insertion_adds_little_and_survives_pruning() -> Result<()> {
     let (whole, added) = (save(&repository, FIRST, &first)?, save(&repository, SECOND, &second)?);
     assert!(added < whole / 2, "{added} of {whole}");
     let before = repository.0.list("chunks")?.len();
-    assert_eq!(repository.prune(NonZeroUsize::MIN)?, [FIRST]);
+    assert_eq!(repository.prune(None, NonZeroUsize::MIN)?, [FIRST]);
     assert_eq!(repository.0.list("chunks")?.len(), before - 1);
     assert!(read(&repository, &repository.find(None)?)? == second);
     Ok(())
@@ -54,11 +57,11 @@ fn pruning_yields_to_a_backup_unless_its_lock_has_expired() -> Result<()> {
     save(&repository, FIRST, b"one")?;
     save(&repository, SECOND, b"two")?;
     let lock = BACKUP.announce(&*repository.0)?;
-    repository.prune(NonZeroUsize::MIN)?;
+    repository.prune(None, NonZeroUsize::MIN)?;
     assert_eq!(repository.0.list("chunks")?.len(), 2);
     drop(lock);
     repository.0.put("locks", "backup-0-1000", Vec::new())?;
-    repository.prune(NonZeroUsize::MIN)?;
+    repository.prune(None, NonZeroUsize::MIN)?;
     assert_eq!(repository.0.list("chunks")?, [files::sha256(b"two")]);
     Ok(())
 }
@@ -72,7 +75,7 @@ fn damage_is_named_and_stops_pruning() -> Result<()> {
     repository.0.put("chunks", &one, repository.0.get("chunks", &two)?)?;
     assert!(read(&repository, FIRST).is_err_and(|error| error.to_string().contains(&one)));
     repository.0.put("backups", "3.json", b"{}".into())?;
-    assert!(repository.prune(NonZeroUsize::MIN).is_err());
+    assert!(repository.prune(None, NonZeroUsize::MIN).is_err());
     assert_eq!(read(&repository, SECOND)?, b"two");
     save(&repository, SECOND, b"one")?;
     assert_eq!(read(&repository, SECOND)?, b"one", "a new backup replaces a damaged chunk");
@@ -88,7 +91,10 @@ fn the_oldest_is_pruned_whatever_the_clock_says() -> Result<()> {
         let name = names::next(&repository.names()?, stamp);
         save(&repository, &name, b"")?;
         assert_eq!(repository.find(None)?, name);
-        assert_eq!(repository.prune(NonZeroUsize::MIN)?, Vec::from_iter(former.replace(name)));
+        assert_eq!(
+            repository.prune(None, NonZeroUsize::MIN)?,
+            Vec::from_iter(former.replace(name))
+        );
     }
     Ok(())
 }
@@ -130,8 +136,9 @@ fn encrypted_backups_share_and_repair_chunks_only_for_the_same_keys() -> Result<
         (repository()?, pair(), pair());
     let save = |name, recipients, secret: &str| {
         let sealing = Sealing::new(recipients, secret.as_bytes());
-        let saved =
-            repository.save(name, "", Some(&sealing), &|output| Ok(output.write_all(b"one")?));
+        let saved = repository.save(name, "", &Lineage::default(), Some(&sealing), &|output| {
+            Ok(output.write_all(b"one")?)
+        });
         saved.map(|index| index.added)
     };
     assert!(save(FIRST, &public, "a")? > 0 && save(SECOND, &public, "a")? == 0);
@@ -149,7 +156,7 @@ fn encrypted_backups_share_and_repair_chunks_only_for_the_same_keys() -> Result<
 
     assert!(save(SECOND, &public, "b")? > 0 && save(SECOND, &other, "a")? > 0);
     assert!(decrypt(&repository, SECOND, &private).is_err() && read(&repository, SECOND).is_err());
-    assert_eq!(repository.prune(NonZeroUsize::MIN)?, [FIRST]);
+    assert_eq!(repository.prune(None, NonZeroUsize::MIN)?, [FIRST]);
     assert_eq!(repository.0.list("chunks")?.len(), 1);
     assert_eq!(decrypt(&repository, SECOND, &others)?, b"one");
     Ok(())

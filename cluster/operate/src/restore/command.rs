@@ -1,6 +1,6 @@
 //! The command line of `coracle restore`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::choice::{ClusterChoice, Intent, Places};
@@ -14,9 +14,10 @@ use settings::{Record, Recorded};
 
 use super::part::Part;
 use super::relocate::Relocation;
-use super::staging::{Staging, replace_store};
+use super::replacement::Replacement;
+use super::staging::Staging;
 use super::volume_placement::{Placement, end_inheritance};
-use super::{lost_volumes, target};
+use super::{lost_volumes, target, undo};
 use crate::backup::manifest::Manifest;
 use crate::backup::{Fault, Source, Unpacked, inputs};
 use crate::cluster::Cluster;
@@ -25,6 +26,7 @@ use crate::cluster::Cluster;
 const ETCD_SNAPSHOT: &str = Entry::EtcdSnapshot.name();
 
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("backup", |backup| backup.required_unless_present("undo")))]
 pub struct Arguments {
     #[command(flatten)]
     source: Source,
@@ -40,12 +42,19 @@ pub struct Arguments {
     /// Give the nodes of the running cluster the volumes that they have lost; volumes with files stay
     #[arg(long, conflicts_with = "force")]
     volumes: bool,
+    /// Put back the data that the last restore has replaced, or that in this replaced-TIME
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["backup", "repository", "identity", "volumes", "part"])]
+    undo: Option<Option<PathBuf>>,
     #[command(flatten)]
     part: Part,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Arguments { source, part, .. } = arguments;
+    if let Some(wanted) = &arguments.undo {
+        let path = arguments.choice.existing(Intent::Destroy)?.data_dir;
+        return undo::run(&path, wanted.as_deref(), arguments.allow_incomplete);
+    }
     if !arguments.volumes && !part.is_given() {
         return restore_whole(arguments);
     }
@@ -81,8 +90,9 @@ fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {
         "{} has a cluster; replace it with --force",
         path.display()
     );
+    let had_store = Entry::Store.at(path).exists();
     let record = match source.file()?.filter(|file| store::snapshot::format_of(file).is_ok()) {
-        Some(file) => restore_snapshot(&file, &cluster)?,
+        Some(file) => restore_snapshot(arguments, &file, &cluster)?,
         None => {
             let manifest = source.read(Manifest::read)?;
             let volumes = Entry::Volumes.at(path);
@@ -97,6 +107,10 @@ fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {
         }
     };
     cluster.enlist()?;
+    if had_store {
+        let place = local::command_line::quote(&path.display().to_string());
+        eprintln!("note: `coracle restore --undo --data-dir {place}` brings the former data back");
+    }
     if let Some(service) = Service::of_directory(path) {
         eprintln!(
             "note: the service {} keeps its own flags; `{}` with those below replaces them",
@@ -113,13 +127,23 @@ fn present_settings(cluster: &Cluster) -> Option<Record> {
     cluster.last_record().ok().flatten().map(Record::for_restore)
 }
 
-fn restore_snapshot(file: &Path, cluster: &Cluster) -> anyhow::Result<Record> {
+fn restore_snapshot(
+    arguments: &Arguments,
+    file: &Path,
+    cluster: &Cluster,
+) -> anyhow::Result<Record> {
     let (path, record) = (&cluster.local.data_dir, present_settings(cluster).unwrap_or_default());
     ensure!(
         record.external_etcd()?.is_none(),
         "the cluster uses an external etcd; restore that with etcdutl"
     );
-    Progress::during("restoring the store", || replace_store(path, file))?;
+    let replacement = if Entry::Store.at(path).exists() && !arguments.allow_incomplete {
+        Progress::during("checking the snapshot", || Replacement::open(file, &record, path))
+            .context("the snapshot is not restored without --allow-incomplete")?
+    } else {
+        Replacement::unchecked(file)
+    };
+    Progress::during("restoring the store", || replacement.install(path))?;
     end_inheritance(path)?;
     println!("restored the store of {} from {}", path.display(), file.display());
     eprintln!(

@@ -3,14 +3,20 @@
 //! `part` and `lost_volumes` restore into a cluster that runs.
 
 mod command;
+mod exchange;
 mod lost_volumes;
 mod part;
 mod relocate;
+mod replacement;
 mod selection;
 mod staging;
 mod target;
+mod undo;
 mod volume_placement;
 
 pub use self::command::{Arguments, run};
-pub use self::staging::{Staging, replace_store};
+pub use self::exchange::Cause;
+pub use self::replacement::Replacement;
+pub use self::staging::{REVISION_JUMP, Staging};
 pub use self::target::{is_occupied, volume_names};
+pub use self::undo::Undo;

@@ -1,6 +1,5 @@
 //! The new content of a stopped data directory, and its exchange for the old.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -9,22 +8,22 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use kubelet_lite::runtime::host::tree;
 use local::data_dir::{self, Entry, FORMAT, IMAGES, SERVER, STORE, VOLUMES};
-use local::{files, output, process};
+use local::nodes::Roster;
+use local::{files, process};
 
+use super::exchange::{self, Cause, Entries, Move};
 use super::target::{require_movable, volume_disk, volume_names};
-use crate::backup::Unpacked;
 use crate::backup::manifest::DATA;
+use crate::backup::{Unpacked, pull_records};
 
 pub const STAGING: &str = Entry::Staging.name();
 pub const REPLACED: &str = "replaced-";
 /// Directories that may have files of the user too, each after its parent.
-const SHARED: [&str; 4] = ["config", "pki", "pki/etcd", VOLUMES];
-/// Content of `format` during the exchange. A cluster refuses to start with it.
-const UNFINISHED: &str = "coracle data directory, half restored: run `coracle restore` again\n";
+pub const SHARED: [&str; 4] = ["config", "pki", "pki/etcd", VOLUMES];
 
 /// Revisions jump past all that clients may have seen since the snapshot, or their caches would stay stale:
 /// by etcd's recommendation, plus more than a store can write for each second of the snapshot's age.
-const REVISION_JUMP: i64 = 1_000_000_000;
+pub const REVISION_JUMP: i64 = 1_000_000_000;
 const REVISIONS_PER_SECOND: i64 = 100_000;
 
 pub struct Staging {
@@ -70,7 +69,11 @@ impl Staging {
 
     pub fn unpack(&self, stream: &mut dyn Read) -> anyhow::Result<Unpacked> {
         let volumes = self.disk.as_ref().unwrap_or(&self.data_dir).join(STAGING);
-        Unpacked::read(stream, &self.path, Some(&volumes))
+        let unpacked = Unpacked::read(stream, &self.path, Some(&volumes))?;
+        pull_records::settle(&unpacked.data)?;
+        let revision = unpacked.manifest.revision.to_string();
+        files::write(&Entry::RestoredFrom.at(&unpacked.data), files::PRIVATE, revision.as_bytes())?;
+        Ok(unpacked)
     }
 
     /// Unpacks without the content of images and volumes, which is enough for [`Self::stop_pods`].
@@ -105,22 +108,26 @@ impl Staging {
 
     /// Exchanges the entries. The old store, identity and membership go even if there are no new ones.
     pub fn commit(self) -> anyhow::Result<()> {
+        self.commit_as(Cause::Restore)
+    }
+
+    pub(crate) fn commit_as(self, cause: Cause) -> anyhow::Result<()> {
+        // Otherwise the former data would lie in two places.
+        exchange::repair(&self.data_dir)?;
+        let roster = self.entry(Entry::Roster.name());
+        if !roster.exists() && !self.outdates_nodes() && !further_members(&self.data_dir).is_empty()
+        {
+            // The roster goes aside with those members, since `rm` knows their directory by it.
+            files::copy(&Entry::Roster.at(&self.data_dir), &roster, files::PRIVATE)?;
+        }
         let moves = self.moves()?;
-        let (marker, directory) = (self.data_dir.join(FORMAT), files::open(&self.data_dir)?);
-        let format =
-            fs::read_to_string(self.entry(FORMAT)).or_else(|_| fs::read_to_string(&marker));
-        let format = format.unwrap_or_default().replace(UNFINISHED, "");
+        let has_format = self.entry(FORMAT).exists();
+        let home = if has_format { self.entry("") } else { self.data_dir.clone() };
         for Move { from, .. } in &moves {
             sync_tree(from).with_context(files::cannot("sync", from))?;
         }
-        directory.set_permissions(fs::Permissions::from_mode(0o700))?;
-        files::write(&marker, files::PRIVATE, format!("{UNFINISHED}{format}").as_bytes())?;
-        let replaced = format!("{REPLACED}{}", output::stamp());
-        moves.iter().try_for_each(|one| one.perform(&replaced))?;
-        match format.is_empty() {
-            true => files::remove(&marker),
-            false => files::write(&marker, files::PRIVATE, format.as_bytes()),
-        }
+        files::open(&self.data_dir)?.set_permissions(fs::Permissions::from_mode(0o700))?;
+        exchange::perform(&self.data_dir, moves, cause, &exchange::present_format(&home))
     }
 
     /// Further and isolated nodes have keys and files of their own, which fit only the cluster that they were made for.
@@ -139,11 +146,19 @@ impl Staging {
         names.retain(|name| {
             ![FORMAT, data_dir::LOCK, STAGING, Entry::Runtime.name()].contains(&&**name)
         });
+        let records = pull_records::place(&self.entry(""));
+        if self.entry(&records).exists() {
+            names.retain(|name| name != Entry::Kubelet.name());
+            names.push(records);
+        }
         names.extend([STORE, SERVER].map(str::to_owned));
         names.extend(self.entry(IMAGES).exists().then(|| IMAGES.to_owned()));
         names.push(Entry::Identity.name().to_owned());
         if self.outdates_nodes() {
             names.extend([Entry::Roster, Entry::Nodes].map(|entry| entry.name().to_owned()));
+        } else {
+            // They would outvote the new store, and an undo needs them with the old one.
+            names.extend(further_members(&self.data_dir));
         }
         // The user's files stay, unless the backup has them too.
         for shared in SHARED {
@@ -159,13 +174,15 @@ impl Staging {
                 names.dedup();
             }
         }
-        let mut moves = vec![Move::new(self.entry(""), &self.data_dir, names)?];
+        let entries = Entries::survey(&self.data_dir, None, names)?;
+        let mut moves = vec![Move { from: self.entry(""), entries }];
         if let Some(disk) = self.disk.as_ref().filter(|_| self.volumes().exists()) {
             // Other files on that disk are not the cluster's.
             let mut names = volume_names(disk)?;
             names.retain(|name| name.starts_with("pvc-"));
             names.extend(volume_names(&self.volumes())?);
-            moves.push(Move::new(self.volumes(), disk, names)?);
+            let entries = Entries::survey(&self.data_dir, Some(disk), names)?;
+            moves.push(Move { from: self.volumes(), entries });
         }
         Ok(moves)
     }
@@ -181,36 +198,14 @@ impl Drop for Staging {
     }
 }
 
-/// An exchange of entries within one file system.
-struct Move {
-    from: PathBuf,
-    to: PathBuf,
-    names: BTreeSet<String>,
-}
-
-impl Move {
-    fn new(from: PathBuf, to: &Path, names: Vec<String>) -> anyhow::Result<Self> {
-        names.iter().try_for_each(|name| require_movable(to, name))?;
-        Ok(Self { from, to: to.to_owned(), names: names.into_iter().collect() })
-    }
-
-    fn perform(&self, replaced: &str) -> anyhow::Result<()> {
-        let replaced = self.to.join(replaced);
-        for name in &self.names {
-            for (from, to) in [(&self.to, &replaced), (&self.from, &self.to)] {
-                if from.join(name).symlink_metadata().is_ok() {
-                    files::rename(&from.join(name), &to.join(name))?;
-                }
-            }
-        }
-        if replaced.exists() {
-            println!("the former data is kept in {}", replaced.display());
-        }
-        let changed = self.names.iter().map(|name| files::parent(&self.to.join(name)).to_owned());
-        Ok(BTreeSet::from_iter(changed)
-            .iter()
-            .try_for_each(|path| base::file::sync_directory(path))?)
-    }
+/// The data directories of an isolated cluster's further control planes, relative to its own.
+pub fn further_members(data_dir: &Path) -> Vec<String> {
+    // A damaged roster must not stand in the way of a restore.
+    let Some(nodes) = Roster::read(data_dir).ok().and_then(|roster| roster.isolated) else {
+        return Vec::new();
+    };
+    let relative = |number| nodes.store_directory(Path::new(""), number).display().to_string();
+    (2..=nodes.control_planes).map(relative).collect()
 }
 
 /// Removes the staging directory in `directory`, unless something is mounted there.
@@ -231,11 +226,4 @@ fn sync_tree(directory: &Path) -> io::Result<()> {
         }
     }
     File::open(directory)?.sync_all()
-}
-
-/// Restores a bare snapshot; all else in the data directory stays.
-pub fn replace_store(data_dir: &Path, snapshot: &Path) -> anyhow::Result<()> {
-    let staging = Staging::begin(data_dir)?;
-    staging.create_store(snapshot, &process::own_binary())?;
-    staging.commit()
 }

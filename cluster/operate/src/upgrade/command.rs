@@ -37,6 +37,9 @@ enum Command {
         /// Restore the store too: all hosts stop, and changes to objects since then are undone
         #[arg(long)]
         data: bool,
+        /// Take back a rollback with --data: all hosts stop, get the store that it replaced, and start with this binary
+        #[arg(long, conflicts_with = "data")]
+        undo: bool,
     },
     /// One step on this host, for the other commands
     #[command(hide = true)]
@@ -67,7 +70,14 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             return serde_json::from_str::<Step>(step)?.perform(binary, &data_dir);
         }
         Command::Plan(upgrade) | Command::Apply(upgrade) => plan_upgrade(upgrade, hosts)?,
-        Command::Rollback { data } => {
+        Command::Rollback { undo: true, .. } => {
+            let binary = process::own_binary();
+            let release = Release::of(&binary)?;
+            let targets = hosts.connect(&binary, Intent::Destroy)?;
+            let reports = survey(&targets, &Step::ReportForRollback, Some(&release))?;
+            (targets, plan::undo_rollback(&reports)?)
+        }
+        Command::Rollback { data, .. } => {
             let intent = if *data { Intent::Destroy } else { Intent::Use };
             let targets = hosts.connect(&process::own_binary(), intent)?;
             let reports = survey(&targets, &Step::ReportForRollback, None)?;
@@ -81,8 +91,23 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     } else if matches!(arguments.command, Command::Plan(_)) {
         plan.iter().for_each(|(at, step)| println!("{}: {step}", targets[*at].name()));
     } else {
-        ensure!(arguments.yes || confirm()?, "cancelled; nothing has changed");
+        let checks = plan::checks(&plan);
+        for (at, step) in &checks {
+            let output = targets[*at].perform(step).context("nothing has changed")?;
+            output.lines().for_each(|line| println!("{line}"));
+        }
+        let question = if checks.is_empty() {
+            "Restart these hosts?"
+        } else {
+            "Stop these hosts, and replace the store?"
+        };
+        ensure!(arguments.yes || confirm(question)?, "cancelled; nothing has changed");
         execute(&targets, &plan)?;
+        if matches!(arguments.command, Command::Rollback { data: true, .. }) {
+            eprintln!(
+                "note: `upgrade rollback --undo` with the newer binary brings the replaced store back"
+            );
+        }
     }
     Ok(())
 }
@@ -131,8 +156,18 @@ fn survey(targets: &[Target], step: &Step, new: Option<&Release>) -> anyhow::Res
     Ok(reports)
 }
 
-fn confirm() -> anyhow::Result<bool> {
-    Ok(!std::io::stdin().is_terminal() || local::output::ask("Restart these hosts?")?)
+fn confirm(question: &str) -> anyhow::Result<bool> {
+    Ok(!std::io::stdin().is_terminal() || local::output::ask(question)?)
+}
+
+/// Starts the servers together, because none is ready without a quorum.
+fn resume_servers(targets: &[Target], plan: &Plan) -> anyhow::Result<String> {
+    std::thread::scope(|scope| {
+        let due = plan.iter().filter(|(_, step)| *step == Step::ResumeServer);
+        let starts: Vec<_> =
+            due.map(|(at, step)| scope.spawn(move || targets[*at].perform(step))).collect();
+        starts.into_iter().map(|start| start.join().expect("a step does not panic")).collect()
+    })
 }
 
 /// Stops at the first failure, and leaves no node cordoned.
@@ -140,7 +175,14 @@ fn execute(targets: &[Target], plan: &Plan) -> anyhow::Result<()> {
     for (done, (at, step)) in plan.iter().enumerate() {
         println!("{}: {step}", targets[*at].name());
         let progress = Progress::on_terminal(format!("step {} of {}", done + 1, plan.len()));
-        let output = targets[*at].perform(step);
+        let output = match step {
+            // The first of these steps has started all servers.
+            Step::ResumeServer if plan[..done].iter().any(|(_, earlier)| earlier == step) => {
+                continue;
+            }
+            Step::ResumeServer => resume_servers(targets, plan),
+            _ => targets[*at].perform(step),
+        };
         drop(progress);
         let output = output.inspect_err(|_| {
             let next = plan[done..].iter().find(|(_, step)| matches!(step, Step::Uncordon { .. }));

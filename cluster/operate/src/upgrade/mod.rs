@@ -6,8 +6,10 @@
 
 mod command;
 mod drain;
+mod losses;
 mod plan;
 mod report;
+mod rollback;
 mod step;
 mod target;
 

@@ -67,6 +67,29 @@ pub fn rollback_with_data(hosts: &[Report]) -> anyhow::Result<Plan> {
     Ok(plan)
 }
 
+/// All hosts stop, and each server gets back the store that `rollback --data` has set aside.
+pub fn undo_rollback(hosts: &[Report]) -> anyhow::Result<Plan> {
+    let steps = rollback_with_data(hosts)?.into_iter().map(|(at, step)| match step {
+        Step::RestoreStore | Step::DropStore => (at, Step::PutBackStore),
+        Step::Revert if hosts[at].role == Role::Server => (at, Step::ResumeServer),
+        Step::Revert => (at, Step::Switch),
+        other => (at, other),
+    });
+    Ok(steps.collect())
+}
+
+/// The steps that have to pass before `plan` stops any host. They change nothing.
+pub fn checks(plan: &Plan) -> Plan {
+    let checks = plan.iter().filter_map(|(at, step)| match step {
+        // Each server has keys of its own, with which it will read the restored objects.
+        Step::RestoreStore | Step::DropStore => Some((*at, Step::CheckSnapshot)),
+        Step::PutBackStore => Some((*at, Step::CheckReplaced)),
+        _ => None,
+    });
+    let restored = plan.iter().filter(|(_, step)| *step == Step::RestoreStore);
+    checks.chain(restored.map(|(at, _)| (*at, Step::ShowLosses))).collect()
+}
+
 fn by_role(hosts: &[Report]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..hosts.len()).collect();
     order.sort_by_key(|at| hosts[*at].role);
@@ -123,6 +146,17 @@ mod tests {
         let expected =
             [(0, Stop), (1, Stop), (1, RestoreStore), (0, DropStore), (1, Revert), (0, Revert)];
         assert_eq!(rollback_with_data(&hosts[1..])?, expected);
+        Ok(())
+    }
+
+    #[test]
+    fn every_server_is_checked_before_its_store_is_replaced() -> anyhow::Result<()> {
+        use Step::{CheckReplaced, CheckSnapshot, ResumeServer, ShowLosses};
+        let expected = [(2, CheckSnapshot), (1, CheckSnapshot), (2, ShowLosses)];
+        assert_eq!(checks(&rollback_with_data(&hosts())?), expected);
+        let undo = undo_rollback(&hosts())?;
+        assert_eq!(checks(&undo), [(2, CheckReplaced), (1, CheckReplaced)]);
+        assert!(undo.ends_with(&[(2, ResumeServer), (1, ResumeServer), (0, Switch)]));
         Ok(())
     }
 

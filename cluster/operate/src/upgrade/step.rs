@@ -11,12 +11,11 @@ use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
 use store::snapshot::SnapshotFormat;
 
-use super::drain;
 use super::report::{Report, Role, Saved, running_process};
+use super::{drain, rollback};
 use crate::backup;
 use crate::install::renewal;
 use crate::instance::Instance;
-use crate::restore::Staging;
 
 #[derive(Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub enum Step {
@@ -30,6 +29,11 @@ pub enum Step {
     RestoreStore,
     DropStore,
     Revert,
+    CheckSnapshot,
+    ShowLosses,
+    CheckReplaced,
+    PutBackStore,
+    ResumeServer,
 }
 
 impl std::fmt::Display for Step {
@@ -44,6 +48,11 @@ impl std::fmt::Display for Step {
             Self::RestoreStore => write!(f, "restore the store from before the upgrade"),
             Self::DropStore => write!(f, "set the store aside, to join again"),
             Self::Revert => write!(f, "restart with the previous binary"),
+            Self::CheckSnapshot => write!(f, "open the snapshot from before the upgrade"),
+            Self::ShowLosses => write!(f, "list the changes since the upgrade"),
+            Self::CheckReplaced => write!(f, "open the store from before the rollback"),
+            Self::PutBackStore => write!(f, "put back the store from before the rollback"),
+            Self::ResumeServer => write!(f, "start with the new binary"),
         }
     }
 }
@@ -62,7 +71,7 @@ impl Step {
             Self::Drain { node, seconds } => {
                 drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
             }
-            Self::Switch => {
+            Self::Switch | Self::ResumeServer => {
                 let instance = instance(path)?;
                 switch(&instance, binary)?;
                 // The host is upgraded, and its old unit works.
@@ -74,21 +83,12 @@ impl Step {
             }
             Self::Uncordon { node } => drain::uncordon(&Api::of_server(path)?, node),
             Self::Stop => instance(path)?.stop(),
-            Self::RestoreStore | Self::DropStore => {
-                let (staging, saved) = (Staging::begin(path)?, Saved::of(path));
-                if *self == Self::RestoreStore {
-                    staging.create_store(&saved.snapshot, &saved.binary)?;
-                } else {
-                    // It names the servers to join.
-                    files::copy(
-                        &path.join(data_dir::SERVER),
-                        &staging.entry(data_dir::SERVER),
-                        PRIVATE,
-                    )?;
-                }
-                files::copy(&saved.format, &staging.entry(data_dir::FORMAT), PRIVATE)?;
-                staging.commit()
-            }
+            Self::CheckSnapshot => rollback::check_snapshot(path),
+            Self::ShowLosses => rollback::show_losses(path),
+            Self::RestoreStore => rollback::restore_store(path),
+            Self::DropStore => rollback::drop_store(path),
+            Self::CheckReplaced => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.check()),
+            Self::PutBackStore => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.perform()),
             Self::Revert => revert(&instance(path)?),
         }
     }

@@ -1,0 +1,96 @@
+//! The data directory that made a backup, described so that a copy of it cannot pass for it.
+//!
+//! A copy has all files of its original, so no identifier in a file would do. The description is derived from the
+//! store's Raft identity, which each restore makes anew, and from what copying leaves behind: host, path and inode.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use local::data_dir::{self, Entry};
+use local::{files, node_name};
+use serde::{Deserialize, Serialize};
+use settings::Record;
+
+use crate::restore::REVISION_JUMP;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Writer {
+    /// `HOST:DIRECTORY`.
+    pub place: String,
+    /// Digest of the host's machine ID.
+    pub machine: String,
+    /// The UID of `kube-system`, which copies share.
+    pub cluster: Option<String>,
+    /// The store's cluster ID, or a digest of an external etcd's endpoints.
+    pub store: Option<String>,
+    pub member: String,
+    pub has_peers: bool,
+    /// The inode of the store's directory, which a rename keeps.
+    pub inode: Option<u64>,
+    /// The revision of the backup from which the directory was restored.
+    pub restored_from: Option<i64>,
+}
+
+#[derive(Deserialize)]
+struct MemberFile {
+    cluster_id: String,
+    member_id: String,
+}
+
+impl Writer {
+    pub fn from_directory(path: &Path, record: &Record) -> anyhow::Result<Self> {
+        let machine_id = fs::read_to_string("/etc/machine-id").unwrap_or_default();
+        let restored_from = fs::read_to_string(Entry::RestoredFrom.at(path)).unwrap_or_default();
+        let mut writer = Self {
+            place: format!("{}:{}", node_name::host_name(), path.canonicalize()?.display()),
+            machine: files::sha256(format!("coracle backup {}", machine_id.trim()).as_bytes()),
+            cluster: data_dir::identity(path),
+            restored_from: restored_from.trim().parse().ok(),
+            ..Self::default()
+        };
+        let store = data_dir::store_path(path);
+        if let Some(mut etcd) = record.external_etcd()? {
+            etcd.etcd_servers.sort();
+            let endpoints = etcd.etcd_servers.join(",");
+            // These name another etcd on each host.
+            let is_local =
+                ["//localhost", "//127.", "//[::1]"].iter().any(|it| endpoints.contains(it));
+            writer.store = (!is_local).then(|| files::sha256(endpoints.as_bytes()));
+            writer.member = writer.place.clone();
+            writer.has_peers = true;
+        } else if store::Embedded::exists_in(&store) {
+            let identity: MemberFile = files::read_json(&store.join("member.json"))?;
+            writer.store = Some(identity.cluster_id);
+            writer.member = identity.member_id;
+            writer.has_peers = servers::State::read(path).is_ok_and(|it| !it.others.is_empty());
+            writer.inode = Some(store.metadata()?.ino());
+        }
+        Ok(writer)
+    }
+
+    pub fn shares_store_with(&self, other: &Self) -> bool {
+        self.store.is_some() && self.store == other.store
+    }
+
+    /// True for the same directory, also after a restore into it, a rename, or a change of the host's name.
+    pub fn is_directory_of(&self, earlier: &Self) -> bool {
+        let is_renamed = self.shares_store_with(earlier)
+            && self.member == earlier.member
+            && self.inode == earlier.inode;
+        self.machine == earlier.machine && (self.place == earlier.place || is_renamed)
+    }
+
+    /// True if this is a restored copy, and the backup of `other` at `revision` has later writes of its original.
+    pub fn is_copy_behind(&self, other: &Self, revision: i64) -> bool {
+        self.cluster == other.cluster
+            && !self.is_directory_of(other)
+            && self.restored_from.is_some_and(|base| base != revision && follows(revision, base))
+    }
+}
+
+/// True if a store can get from revision `earlier` to `later` without a restore.
+pub fn follows(later: i64, earlier: i64) -> bool {
+    (0..REVISION_JUMP / 2).contains(&later.saturating_sub(earlier))
+}

@@ -1,0 +1,207 @@
+//! `coracle restore --undo`: the data that a restore or a rollback has replaced takes its place again.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use local::data_dir::{self, Entry, IMAGES, SERVER, STORE, VOLUMES};
+use local::progress::Progress;
+use local::{files, process};
+use run::host::rootless;
+use settings::Record;
+
+use super::exchange::{self, Cause, Entries, Journal};
+use super::replacement::{Replacement, keys_of};
+use super::staging::{SHARED, further_members};
+use super::target::{is_occupied, volume_disk};
+use crate::backup::member;
+
+/// An exchange that can be taken back.
+pub struct Undo<'a> {
+    data_dir: &'a Path,
+    journal: Journal,
+}
+
+impl<'a> Undo<'a> {
+    /// Finds the exchange whose directory is `wanted`, or else the latest.
+    pub fn find(data_dir: &'a Path, wanted: Option<&Path>) -> anyhow::Result<Self> {
+        if let Some(journal) = exchange::interrupted(data_dir)? {
+            ensure!(wanted.is_none(), "a restore was interrupted; first run --undo without a name");
+            return Ok(Self { data_dir, journal });
+        }
+        let mut journals = Vec::new();
+        for name in exchange::replaced_names(data_dir)? {
+            let directory = data_dir.join(&name);
+            if wanted.is_some_and(|it| it != Path::new(&name) && !files::is_same(it, &directory)) {
+                continue;
+            }
+            journals.extend(match Journal::read(data_dir, &name)? {
+                None if directory.join(STORE).exists() => Some(infer_journal(data_dir, name)?),
+                found => found,
+            });
+        }
+        journals.retain(|journal| journal.is_complete && journal.cause != Cause::Repair);
+        let latest = journals.into_iter().max_by_key(|journal| journal.number);
+        let mut journal = latest.with_context(|| {
+            let name = wanted.unwrap_or(Path::new("replaced-TIME")).display();
+            format!("{} has no {name} with the data of a replaced cluster", data_dir.display())
+        })?;
+        ensure!(
+            journal.number > 0 || further_members(data_dir).is_empty(),
+            "an earlier release made {}, which lacks the other control planes; restore a backup",
+            journal.name
+        );
+        if let Some(entries) = journal.entries.first_mut() {
+            add_later_keys(data_dir, entries)?;
+        }
+        Ok(Self { data_dir, journal })
+    }
+
+    pub fn cause(&self) -> Cause {
+        self.journal.cause
+    }
+
+    pub fn is_interrupted(&self) -> bool {
+        !self.journal.is_complete
+    }
+
+    /// Opens a copy of the replaced store with the keys that the cluster will have.
+    pub fn check(&self) -> anyhow::Result<()> {
+        if self.is_interrupted() {
+            return Ok(());
+        }
+        if let Some(missing) = self.journal.missing(self.data_dir) {
+            anyhow::bail!("{} is gone", missing.display());
+        }
+        let settings = self.after_undo(&Entry::Settings.at(self.data_dir));
+        let record = Record::of_directory(files::parent(&settings))?.unwrap_or_default();
+        if record.external_etcd()?.is_some() {
+            return Ok(());
+        }
+        let replaced = self.directory();
+        ensure!(replaced.join(STORE).exists(), "{} has no store", replaced.display());
+        let scratch = files::scratch()?;
+        let snapshot = scratch.path().join("store.db");
+        member::save_replaced(&replaced, &snapshot)?;
+        let keys = self.after_undo(&keys_of(&record, self.data_dir));
+        Replacement::open_with(&snapshot, &keys).map(drop)
+    }
+
+    pub fn perform(&self) -> anyhow::Result<()> {
+        let _lock = data_dir::lock(self.data_dir)?;
+        if self.is_interrupted() {
+            return exchange::repair(self.data_dir);
+        }
+        ensure!(self.directory().exists(), "{} has been put back meanwhile", self.journal.name);
+        self.journal.undo(self.data_dir)
+    }
+
+    fn directory(&self) -> PathBuf {
+        self.data_dir.join(&self.journal.name)
+    }
+
+    /// The present place of the file that will be at `path`.
+    fn after_undo(&self, path: &Path) -> PathBuf {
+        let replaced = self.directory();
+        let Ok(name) = path.strip_prefix(&replaced).or(path.strip_prefix(self.data_dir)) else {
+            return path.to_owned();
+        };
+        let mut exchanged = self.journal.entries.iter().take(1).flat_map(Entries::names);
+        if exchanged.any(|entry| name.starts_with(entry)) {
+            return replaced.join(name);
+        }
+        self.data_dir.join(name)
+    }
+
+    fn moves_files_of_pods(&self) -> bool {
+        let is_used = |name: &String| name == IMAGES || Path::new(name).starts_with(VOLUMES);
+        let mut all = self.journal.entries.iter();
+        all.any(|entries| entries.disk.is_some() || entries.names().any(is_used))
+    }
+}
+
+pub fn run(path: &Path, wanted: Option<&Path>, allow_incomplete: bool) -> anyhow::Result<()> {
+    is_occupied(path)?;
+    let undo = Undo::find(path, wanted)?;
+    // Only a process without threads can enter the namespace of a user's volumes, so a child makes the check.
+    let checked = rootless::attempt(|| {
+        let checked = Progress::during("checking the replaced data", || undo.check());
+        checked.map_err(|error| format!("{error:#}"))
+    });
+    if let Err(reason) = checked {
+        let name = &undo.journal.name;
+        ensure!(allow_incomplete, "{name} is not put back without --allow-incomplete: {reason}");
+        eprintln!("warning: {name} is incomplete: {}", local::output::error_text(&reason));
+    }
+    if undo.moves_files_of_pods() {
+        // An interrupted exchange has ended the pods already.
+        if !undo.is_interrupted() {
+            undo.journal.reversal(path)?;
+            process::stop_pods(path)?;
+        }
+        rootless::enter_for_files(&data_dir::runtime_path(path));
+    }
+    undo.perform()?;
+    println!("put back the data that was replaced in {}", path.display());
+    if data_dir::is_server(path) && servers::State::read(path).is_ok_and(|it| !it.others.is_empty())
+    {
+        eprintln!(
+            "note: this server is one of several again. Stop the servers that have joined since, and start the \
+             others with their former data directories"
+        );
+    }
+    if let Ok(Some(record)) = Record::of_directory(path) {
+        println!("start it with: coracle {}", record.command_line(path));
+    }
+    Ok(())
+}
+
+/// Keys that the restored cluster has made, such as those of a rollover, go aside with its authority.
+fn add_later_keys(data_dir: &Path, entries: &mut Entries) -> anyhow::Result<()> {
+    if entries.kept.contains("pki/ca.crt") {
+        let mut present = BTreeSet::new();
+        list_entries(data_dir, Entry::Pki.name(), &mut present)?;
+        present.retain(|name| {
+            data_dir::is_own(name) && !entries.names().any(|it| Path::new(name).starts_with(it))
+        });
+        entries.absent.append(&mut present);
+    }
+    Ok(())
+}
+
+/// Earlier releases wrote no journal, so the content of their directory stands for one. Its number is 0.
+fn infer_journal(data_dir: &Path, name: String) -> anyhow::Result<Journal> {
+    let directory = data_dir.join(&name);
+    let mut kept = BTreeSet::new();
+    for entry in files::names(&directory)? {
+        list_entries(&directory, &entry, &mut kept)?;
+    }
+    let always = [SERVER, Entry::Identity.name()].map(String::from);
+    let absent = always.into_iter().filter(|name| !kept.contains(name)).collect();
+    let mut entries = vec![Entries { disk: None, kept, absent }];
+    if let Some(disk) = volume_disk(data_dir) {
+        let kept = files::names(&disk.join(&name))?.into_iter().collect();
+        entries.push(Entries { disk: Some(disk), kept, absent: BTreeSet::new() });
+    }
+    Ok(Journal {
+        name,
+        number: 0,
+        cause: Cause::Restore,
+        undoes: None,
+        format: exchange::present_format(data_dir),
+        entries,
+        is_complete: true,
+    })
+}
+
+/// Adds `name`, or its entries if it is a directory that is never exchanged as a whole.
+fn list_entries(root: &Path, name: &str, found: &mut BTreeSet<String>) -> anyhow::Result<()> {
+    let path = root.join(name);
+    let is_shared = SHARED.contains(&name) || name == Entry::Runtime.name();
+    if !is_shared || path.is_symlink() || !path.is_dir() {
+        found.insert(name.to_owned());
+        return Ok(());
+    }
+    let children = files::names(&path)?;
+    children.iter().try_for_each(|child| list_entries(root, &format!("{name}/{child}"), found))
+}
