@@ -74,6 +74,9 @@ pub struct BackupSchedule {
     /// Number of scheduled backups to keep [default: 5]
     #[arg(long, value_name = "N", requires = "backup_schedule")]
     pub backup_keep: Option<NonZeroUsize>,
+    /// Include the persistent volumes of the class `standard`, from every node, in the scheduled backups
+    #[arg(long, requires = "backup_schedule")]
+    pub backup_volumes: bool,
     /// Encrypt the scheduled backups for this public key of age; may be repeated
     #[arg(long, value_name = "KEY", requires = "backup_schedule")]
     pub backup_recipient: Vec<String>,

@@ -130,7 +130,7 @@ mod tests {
         refused.retain(|name| find(&own, name).is_none() && !has_no_effect(name, "", None));
         refused.sort_unstable();
         let expected = "agent-token agent-token-file backup-keep backup-recipient backup-repository backup-s3-access-key \
-            backup-s3-endpoint backup-s3-region backup-s3-secret-key backup-schedule control-planes etcd-cafile \
+            backup-s3-endpoint backup-s3-region backup-s3-secret-key backup-schedule backup-volumes control-planes etcd-cafile \
             etcd-certfile etcd-keyfile etcd-prefix etcd-servers flannel-backend hardened helm-charts \
             insecure-port isolated isolated-if-new local-path-class manifests no-helm-charts node-name node-prefix profiling replace \
             runtime server service-account-extend-token-expiration service-account-lookup token token-file vip \

@@ -15,6 +15,7 @@ use crate::endpoint::Fault;
 use crate::supervisor::Stage;
 
 const PART: &str = "backups";
+const INCOMPLETE: &str = "--allow-incomplete";
 const USUAL_KEEP: usize = 5;
 /// The clock is read again after this time, since it may be set.
 const LONGEST_SLEEP: Duration = Duration::from_secs(60);
@@ -47,8 +48,8 @@ impl Backups {
             while let Ok(left @ 1..) = u64::try_from(due - now()) {
                 tokio::time::sleep(Duration::from_secs(left).min(LONGEST_SLEEP)).await;
             }
-            let mut command = self.command();
-            let made = tokio::task::spawn_blocking(move || process::output(&mut command)).await;
+            let backups = self.clone();
+            let made = tokio::task::spawn_blocking(move || backups.make()).await;
             let made = made
                 .map_err(anyhow::Error::from)
                 .flatten()
@@ -60,12 +61,24 @@ impl Backups {
         }
     }
 
+    /// A node that is away must not cost the backup of all else. That one is marked, and the fault is reported.
+    fn make(&self) -> anyhow::Result<String> {
+        match process::output(&mut self.command()) {
+            Err(error) if self.flags.backup_volumes && error.to_string().contains(INCOMPLETE) => {
+                process::output(self.command().arg(INCOMPLETE))?;
+                Err(error.context("an incomplete backup was saved instead"))
+            }
+            made => made,
+        }
+    }
+
     fn command(&self) -> Command {
         let flags = &self.flags;
         let keep = format!("--keep={}", flags.backup_keep.map_or(USUAL_KEEP, usize::from));
         let mut command = process::coracle(&process::own_binary(), &["backup", &keep]);
         command.arg("--repository").arg(&self.repository).arg("--data-dir").arg(&self.data_dir);
         command.args(flags.backup_recipient.iter().map(|key| format!("--recipient={key}")));
+        command.args(flags.backup_volumes.then_some("--volumes"));
         command.env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         for (name, value) in [
             ("AWS_ENDPOINT_URL", flags.backup_s3_endpoint.as_ref()),
