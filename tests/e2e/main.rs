@@ -48,6 +48,7 @@ mod manual;
 mod moving;
 mod nested_volumes;
 mod network_guards;
+mod newest_state;
 mod node_features;
 mod node_monitoring;
 mod operations;

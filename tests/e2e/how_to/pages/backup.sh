@@ -9,3 +9,9 @@ kubectl get configmap kept
 coracle backup cluster.tar.gz --volumes
 run 'restore cluster.tar.gz --volumes'
 printed 'no bound local volume'
+kubectl create configmap later
+coracle down
+coracle restore cluster.tar.gz --force
+run 'restore --undo'
+coracle start
+kubectl get configmap later
