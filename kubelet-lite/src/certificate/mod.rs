@@ -21,6 +21,7 @@ mod error;
 mod join;
 mod renewal;
 mod request;
+mod rollover;
 mod rotation;
 mod spec;
 mod store;

@@ -15,6 +15,7 @@ use super::bootstrap::Bootstrap;
 use super::error::Error;
 use super::renewal::{has_begun, is_expired, renewal_time};
 use super::request::request_certificate;
+use super::rollover::{Cause, Rollover};
 use super::spec::CertificateSpec;
 use super::store::Store;
 
@@ -39,7 +40,7 @@ pub struct Rotation {
     pub spec: CertificateSpec,
     /// The node's own client.
     pub client: Client,
-    /// Used when the node's own certificate has expired or is not valid yet.
+    /// Used when the node's own certificate has expired, is not valid yet, or is of a retired CA.
     pub bootstrap: Option<Bootstrap>,
 }
 
@@ -55,6 +56,8 @@ impl Rotation {
         // One that was just issued and is not valid yet comes from a server whose clock is ahead of this
         // one's. Asking again would bring another of the kind.
         let mut is_fresh = false;
+        let mut is_retired = false;
+        let mut rollover = Rollover::new(self.store.current_path().with_file_name("ca.crt"));
         loop {
             let held =
                 self.store.current().filter(|held| is_fresh || has_begun(held, Timestamp::now()));
@@ -62,14 +65,18 @@ impl Rotation {
                 [Some(self.spec.clone()), self.spec.fallback()].iter().flatten().find_map(|spec| {
                     renewal_time(held.as_ref(), spec, Timestamp::now(), rand::random())
                 });
-            if let Some(due) = due {
+            if let Some((due, held)) = due.zip(held).filter(|_| !is_retired) {
                 there.send_replace(true);
-                self.sleep_until(due).await;
+                tokio::select! {
+                    () = self.sleep_until(due) => {}
+                    cause = rollover.until_due(&held) => is_retired = cause == Cause::Retired,
+                }
             }
-            match self.renew().await {
+            match self.renew(is_retired).await {
                 Ok(()) => {
                     backoff.reset();
                     is_fresh = true;
+                    is_retired = false;
                 }
                 Err(error) => {
                     let signer = self.spec.signer;
@@ -102,10 +109,10 @@ impl Rotation {
         }
     }
 
-    async fn renew(&self) -> Result<(), Error> {
+    async fn renew(&self, is_retired: bool) -> Result<(), Error> {
         let (held, now) = (self.store.current(), Timestamp::now());
         let is_valid = held.is_some_and(|held| has_begun(&held, now) && !is_expired(&held, now));
-        let (certificate, key) = match self.bootstrap.as_ref().filter(|_| !is_valid) {
+        let (certificate, key) = match self.bootstrap.as_ref().filter(|_| !is_valid || is_retired) {
             None => self.request().await?,
             Some(bootstrap) => match bootstrap.request(&self.spec).await {
                 Ok((certificate, key, _)) => (certificate, key),
