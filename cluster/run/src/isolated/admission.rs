@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use certs::node::{HOST_KEY, fingerprint};
-use certs::x509::{KeyAlgorithm, PrivateKey};
+use certs::x509::{Certificate, KeyAlgorithm, PrivateKey};
 use certs::{Credentials, Kubeconfig};
 use client::light::Node;
 use jiff::Timestamp;
 use kubelet_lite::rest::{self, PatchKind};
+use kubelet_lite::runtime::host::untrusted;
 use local::data_dir::Entry;
 use objects::fields::text;
 use serde_json::{Value, json};
@@ -24,6 +25,8 @@ use crate::up::ready::node_is_ready;
 pub const TIMEOUT: Duration = Duration::from_secs(150);
 /// The Service may have been deleted for good.
 const DNS_TIMEOUT: Duration = Duration::from_secs(20);
+/// Of a file with a certificate, its chain and its key.
+const MAX_CERTIFICATE_BYTES: u64 = 64 << 10;
 
 pub struct Admission {
     kubeconfig: client::https::Kubeconfig,
@@ -105,6 +108,14 @@ impl Admission {
         let path = format!("/api/v1/nodes/{name}");
         rest::patch::<Value>(&self.admin, &path, PatchKind::Merge, change).await.map(drop)
     }
+}
+
+/// The certificate of the worker with `directory`, whose kubelet's files are in `kubelet`. Its pods can write there.
+pub fn client_certificate(directory: &Path, kubelet: &Path) -> Option<Certificate> {
+    let pki = Entry::Pki.at(kubelet.strip_prefix(directory).ok()?);
+    let path = kubelet_lite::certificate::Store::client(&pki).current_path();
+    let pem = untrusted::read(directory, &path, MAX_CERTIFICATE_BYTES).ok()?;
+    Certificate::from_pem(&String::from_utf8_lossy(&pem)).ok()
 }
 
 async fn until(holds: impl AsyncFn() -> bool) {

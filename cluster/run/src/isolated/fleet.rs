@@ -155,6 +155,18 @@ impl Fleet {
         std::fs::read(directory.join(INVITED_BY)).ok() != authorities && !has_followed()
     }
 
+    /// True if a worker's client certificate is missing, or would not last through its start.
+    fn lacks_certificate(&self, number: u32) -> bool {
+        let directory = self.roster.directory(&self.plan.data_dir, number);
+        let kubelet = self.roster.kubelet(&self.plan.data_dir, number);
+        // An invitation would end the pods of a worker that still runs.
+        let margin =
+            if survivor::is_running(&directory) { Default::default() } else { admission::TIMEOUT };
+        let now = time::OffsetDateTime::now_utc();
+        admission::client_certificate(&directory, &kubelet)
+            .is_none_or(|held| now < held.not_before() || held.not_after() <= now + margin)
+    }
+
     fn authorities(&self) -> anyhow::Result<Vec<u8>> {
         let path = Entry::Pki.at(&self.plan.data_dir).join("ca.crt");
         std::fs::read(&path).with_context(files::cannot("read", &path))
@@ -223,7 +235,7 @@ impl Fleet {
                 Ok(Entrance::ServerToken(token))
             }
             (false, false) => self.invite(number).await,
-            (true, false) if self.may_be_untrusted(number) => {
+            (true, false) if self.may_be_untrusted(number) || self.lacks_certificate(number) => {
                 Ok(self.invite(number).await.unwrap_or_else(|error| {
                     tracing::warn!(
                         "node {} starts with its former keys: {error:#}",
