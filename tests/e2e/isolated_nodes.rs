@@ -10,6 +10,7 @@ use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tests::{Answer, Cluster, Up, as_nobody, coracle, eventually, get, run, until};
 
+use super::quorum::damage_log;
 use super::rootless::{Installed, prepare_host};
 use super::streams::sh;
 
@@ -280,6 +281,51 @@ fn three_control_planes_go_on_without_any_one() {
 }
 
 #[test]
+fn three_control_planes_share_new_keys_and_outlive_damaged_stores() {
+    let mut cluster = isolated(Up::containers(), &["--nodes=3", "--control-planes=3"]).start();
+    let first = cluster.data_dir.clone();
+    let [second, third] = [2, 3].map(|at| first.join(format!("nodes/{}{at}/data", NODES[0])));
+    let ask = |line: &str| run(coracle().args(line.split(' ')).arg("--data-dir").arg(&first), "");
+    let keys = |data_dir: &Path| {
+        ["pki/ca.crt", "pki/etcd/ca.crt", "pki/sa.pub", "server-token"]
+            .map(|name| fs::read_to_string(data_dir.join(name)).expect(name))
+    };
+    let leaked = keys(&first);
+    cluster.kubectl(&["create", "configmap", "kept"]).ok();
+    assert!(ask("server rm coracle-control-plane2").err().contains("number is fixed"));
+    ask("token rotate").ok();
+    cluster.stop();
+    for step in ["announce", "switch", "retire"] {
+        ask(&format!("certs rotate-ca all --step={step}")).ok();
+    }
+    damage_log(&first, "/registry/");
+    assert!(ask("server recover").err().contains("which is a quorum"));
+    cluster.restart();
+    assert!(first.join("store.damaged").exists());
+    assert!(keys(&first).iter().all(|key| !leaked.contains(key)));
+    assert!(keys(&second) == keys(&first) && keys(&third) == keys(&first));
+    cluster.stop();
+
+    fs::remove_dir_all(first.join("store")).expect("removed");
+    damage_log(&second, "/registry/");
+    assert!(ask("server recover").ok().contains("state of coracle-control-plane3"));
+    cluster.restart();
+    cluster.kubectl(&["get", "configmap", "kept"]).ok();
+    eventually("three members", || ask("server ls").stdout.matches("voter").count() == 2);
+}
+
+#[test]
+fn a_worker_without_a_valid_certificate_is_invited_again() {
+    let mut cluster = isolated(Up::containers(), &["--nodes=2"]).start();
+    cluster.stop();
+    let root = cluster.data_dir.join("nodes").join(NODES[1]).join("root");
+    let certificate = root.join("var/lib/kubelet/pki/kubelet-client-current.pem");
+    fs::remove_file(&certificate).expect("removed");
+    cluster.restart();
+    assert!(certificate.exists());
+}
+
+#[test]
 fn a_backup_brings_back_a_workers_volume_in_another_directory() {
     let up = isolated(Up::containers(), &["--nodes=2"]);
     let mut cluster = up.start();
@@ -342,8 +388,10 @@ fn a_service_stops_the_pods_of_its_workers_with_their_hooks() {
     let socket = scratch.path().join("notify");
     let _manager = std::os::unix::net::UnixDatagram::bind(&socket).expect("bound");
     let mount = format!("--mount={}:/mnt/out", scratch.path().display());
-    let mut cluster =
-        isolated(Up::containers(), &["--nodes=2", &mount]).env("NOTIFY_SOCKET", socket).start();
+    let mut cluster = isolated(Up::containers(), &["--nodes=2", &mount])
+        .env("NOTIFY_SOCKET", socket)
+        .env("CORACLE_GRACE_PERIOD", "60")
+        .start();
     let container = json!({
         "name": "main", "image": "coracle/hello:1", "volumeMounts": [{"name": "out", "mountPath": "/out"}],
         "lifecycle": {"preStop": {"exec": {"command": ["touch", "/out/hook"]}}},

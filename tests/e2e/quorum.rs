@@ -2,11 +2,25 @@
 
 use std::fs;
 use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 use std::process::Command;
 
 use tests::{Namespace, Process, built, run, until};
 
 const JOIN: &str = "--server=https://127.0.0.1:7001 --token-file=s1/server-token";
+
+/// Changes a bit where `text` first stands in the log of a stopped control plane.
+pub fn damage_log(data_dir: &Path, text: &str) {
+    for entry in fs::read_dir(data_dir.join("store/wal")).expect("a log") {
+        let path = entry.expect("an entry").path();
+        let mut bytes = fs::read(&path).expect("a segment");
+        if let Some(at) = bytes.windows(text.len()).position(|part| part == text.as_bytes()) {
+            bytes[at] ^= 1;
+            return fs::write(path, bytes).expect("written");
+        }
+    }
+    panic!("the log in {} lacks {text}", data_dir.display());
+}
 
 #[test]
 fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
@@ -69,6 +83,34 @@ fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
     let listed = ask(1, "list").ok();
     assert!(listed.contains("s2") && !listed.contains("learner"), "{listed}");
     drop(start(3, JOIN));
+
+    // Keys change on all servers or on none, and a damaged member comes back.
+    let certs = |line: &str| {
+        let mut command = Command::new(built("coracle"));
+        command.current_dir(&directory).arg("certs").args(line.split(' ')).arg("--data-dir=s1");
+        host.enter(|| run(&mut command, ""))
+    };
+    let copies = |name: &str| {
+        ["s1", "s2", "s3"]
+            .map(|own| fs::read(directory.path().join(own).join("pki").join(name)).ok())
+    };
+    let changes = [
+        ("revoke-certificate --serial=7 --authority=ca", "crl.pem"),
+        ("rotate-ca all", "sa.next.key"),
+    ];
+    for (line, file) in changes {
+        assert!(certs(line).err().contains("nothing was changed"), "{line}");
+        assert!(copies(file).iter().all(Option::is_none), "{file}");
+    }
+    damage_log(&directory.path().join("s3"), "/registry/");
+    let third = start(3, "");
+    assert!(directory.path().join("s3/store.damaged").exists());
+    for (line, file) in changes {
+        certs(line).ok();
+        assert!(copies(file).iter().all(Option::is_some), "{file}");
+    }
+    drop(third);
+
     let refusal = ask(3, "recover").err();
     assert!(refusal.contains("a quorum of the other servers"), "{refusal}");
 

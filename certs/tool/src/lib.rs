@@ -22,6 +22,7 @@ mod flag;
 mod help;
 mod input;
 mod json;
+mod key_change;
 mod log;
 mod ocsp;
 mod output;
@@ -40,6 +41,8 @@ use std::ffi::OsString;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+
+pub use self::key_change::{ChangeKeys, KeyAction, KeyChange, Perform};
 
 /// The program that the binary was called as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,6 +130,8 @@ pub enum Effect {
 pub struct Host {
     /// Without it only `--data-dir` and `--cert-dir` lead to a cluster's PKI.
     pub choose_cluster: Option<ChooseCluster>,
+    /// Without it a command changes one PKI alone.
+    pub change_keys: Option<ChangeKeys>,
     /// This host's name as a node of a cluster.
     pub node_name: String,
     /// Address at which other hosts reach this one.

@@ -3,6 +3,7 @@
 pub mod address;
 pub mod choice;
 pub mod command_line;
+pub mod control_planes;
 pub mod data_dir;
 pub mod exit;
 pub mod files;

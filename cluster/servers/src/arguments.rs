@@ -42,7 +42,8 @@ pub enum Command {
     /// Make this stopped server the only one, after the majority is permanently lost
     ///
     /// It refuses while a quorum of the others is reachable. Writes that had not reached this server stay
-    /// only in the directories of the others: keep these, and join the others with new ones.
+    /// only in the directories of the others: keep these, and join the others with new ones. In a stopped
+    /// isolated cluster it keeps the newest whole store, from which the next start rebuilds the others.
     Recover(OwnChoice),
 }
 

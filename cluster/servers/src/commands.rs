@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::{Credentials, Kubeconfig};
 use local::choice::Intent;
+use local::control_planes::{ControlPlanes, IsolatedPlanes};
 use local::output;
 use run::host::runtime;
 use run::supervisor::Supervisor;
@@ -18,6 +19,7 @@ use serde_json::{Value, json};
 use settings::server::ServerSettings;
 
 use crate::arguments::{ClusterFlags, Command};
+use crate::membership::FIXED_MEMBERS;
 use crate::protocol::{Listed, call};
 use crate::state::State;
 use crate::{Server, recovery, witness};
@@ -44,7 +46,10 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let supervisor = Supervisor::default();
     let server = Server::new(flags, &options, &data_dir, &supervisor)?;
     let result = life::run(&server, &supervisor, &options, &data_dir, preload, started);
-    if server.is_outvoted() {
+    // The number of isolated control planes is fixed, also against `member remove` at the store's port.
+    if server.is_outvoted()
+        || server.is_removed() && run::isolated::inside::is_inside() && !options.etcd.is_external()
+    {
         return witness::join_again(data_dir.path());
     }
     if !server.is_removed() {
@@ -69,6 +74,14 @@ impl Access {
         Ok(match &flags.kubeconfig {
             Some(path) => Self::Kubeconfig(path.clone()),
             None => Self::DataDir(flags.own.choice.decide(intent)?.announce().data_dir),
+        })
+    }
+
+    fn isolated(&self) -> anyhow::Result<Option<IsolatedPlanes>> {
+        let Self::DataDir(data_dir) = self else { return Ok(None) };
+        Ok(match ControlPlanes::read(data_dir)? {
+            ControlPlanes::Isolated(planes) => Some(planes),
+            ControlPlanes::Single | ControlPlanes::Servers(_) => None,
         })
     }
 }
@@ -98,7 +111,12 @@ async fn perform(command: Command) -> anyhow::Result<()> {
         }
         Command::Recover(own) => {
             let data_dir = own.choice.decide(Intent::Destroy)?.announce().data_dir;
-            recovery::recover(&data_dir, &own_name(&data_dir)?).await
+            match ControlPlanes::read(&data_dir)? {
+                ControlPlanes::Isolated(planes) => recovery::recover_isolated(&planes).await,
+                ControlPlanes::Single | ControlPlanes::Servers(_) => {
+                    recovery::recover(&data_dir, &own_name(&data_dir)?).await
+                }
+            }
         }
     }
 }
@@ -115,6 +133,14 @@ fn own_name(data_dir: &Path) -> anyhow::Result<String> {
 
 /// Asks the kubeconfig's server, then the others that the data directory knows.
 async fn list(access: &Access) -> anyhow::Result<(Kubeconfig, Vec<Listed>)> {
+    if let Some(planes) = access.isolated()? {
+        // This machine reaches them only at the cluster's port.
+        let admin = Kubeconfig::read(&planes.first.data_dir.join("admin.kubeconfig"))?;
+        let answer = call(&admin.client("coracle")?, "GET", "servers", Vec::new()).await;
+        let answer =
+            answer.context("cannot list the servers; `coracle node ls` shows which of them run")?;
+        return Ok((admin, serde_json::from_str(&answer)?));
+    }
     let (path, others) = match access {
         Access::Kubeconfig(path) => (path.clone(), Vec::new()),
         Access::DataDir(data_dir) => {
@@ -143,7 +169,9 @@ async fn list(access: &Access) -> anyhow::Result<(Kubeconfig, Vec<Listed>)> {
 
 /// Another server does it, because a removed one cannot finish.
 async fn remove(access: &Access, name: &str) -> anyhow::Result<()> {
+    ensure!(access.isolated()?.is_none(), FIXED_MEMBERS);
     let (mut admin, servers) = list(access).await?;
+    ensure!(!servers.iter().any(|server| server.isolated), FIXED_MEMBERS);
     let others = servers.into_iter().filter(|server| server.serving && server.name != name);
     let other = others.min_by_key(|server| server.role != "leader");
     admin.server = other
@@ -173,13 +201,12 @@ fn kubeconfig(admin: &Kubeconfig, servers: &[Listed]) -> anyhow::Result<Value> {
     let first = servers.iter().find(|server| server.serving).context("no server serves")?;
     let mut address: std::net::SocketAddr = first.url.trim_start_matches("https://").parse()?;
     address.set_ip(first.vip.unwrap_or(address.ip()));
-    let each = servers.iter().filter(|server| !server.url.is_empty());
+    let current = if first.isolated { admin.server.clone() } else { format!("https://{address}") };
+    let each = servers.iter().filter(|server| !server.url.is_empty() && !server.isolated);
     let each = each.map(|server| (format!("coracle-{}", server.name), server.url.clone()));
     let authority = STANDARD.encode(admin.authority_pem()?);
     let (mut clusters, mut contexts) = (Vec::new(), Vec::new());
-    for (name, url) in
-        [("coracle".to_owned(), format!("https://{address}"))].into_iter().chain(each)
-    {
+    for (name, url) in [("coracle".to_owned(), current)].into_iter().chain(each) {
         clusters.push(json!({"name": name, "cluster": {"server": url, "certificate-authority-data": authority}}));
         contexts.push(json!({"name": name, "context": {"cluster": name, "user": "coracle"}}));
     }

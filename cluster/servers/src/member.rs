@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use local::data_dir::store_path;
 use run::up::directory::DataDir;
-use store::{Config, Embedded, InitialMember, InitialState, Member};
+use store::{Config, Embedded, InitialMember, InitialState, Member, Store};
 
 use crate::join;
 use crate::protocol::Applicant;
@@ -96,7 +96,7 @@ pub fn set_aside(data_dir: &Path, name: &str) -> anyhow::Result<()> {
     let former = data_dir.join(name);
     // If that fails, so does the rename.
     let _ = std::fs::remove_dir_all(&former);
-    std::fs::rename(store_path(data_dir), &former)
+    base::file::rename(&store_path(data_dir), &former, base::file::Survives::PowerLoss)
         .with_context(|| format!("cannot move the store to {}", former.display()))
 }
 
@@ -142,16 +142,26 @@ pub async fn hand_over(store: &Embedded, to: &[String]) {
     }
 }
 
-/// The id of the stopped member of a data directory, and the members that it knows.
-pub async fn read_members(data_dir: &Path, name: &str) -> anyhow::Result<(u64, Vec<Member>)> {
+/// The facts in the files of a stopped member.
+pub struct Stopped {
+    pub id: u64,
+    pub members: Vec<Member>,
+    /// The last revision that it knows to be committed.
+    pub revision: i64,
+    pub last_index: u64,
+}
+
+pub async fn read_stopped(data_dir: &Path, name: &str) -> anyhow::Result<Stopped> {
     // Without certificates it reaches no peer, and as an existing member it founds no cluster.
     let mut config =
         Config { data_dir: Some(store_path(data_dir)), name: name.to_owned(), ..Config::default() };
     config.cluster.state = InitialState::Existing;
     config.cluster.initial = vec![InitialMember { name: name.to_owned(), peer_urls: Vec::new() }];
     let store = Embedded::open(config).await.context("cannot open the store")?;
+    let last_index = store.status().await.map_or(0, |status| status.raft_index);
     store.shutdown().await;
-    Ok((store.member_id(), store.logged_members()))
+    let revision = store.current_revision();
+    Ok(Stopped { id: store.member_id(), members: store.logged_members(), revision, last_index })
 }
 
 /// Opens the stopped member of a data directory as the only one.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use axum::http::Request;
+use run::isolated::inside::is_inside;
 use serde_json::Value;
 use settings::flags::node_name;
 use settings::server::server_url;
@@ -15,6 +16,10 @@ use tokio::sync::watch;
 use crate::member::MAX_LEARNERS;
 use crate::protocol::{Accepted, Applicant, Listed, refused};
 use crate::roster::{Record, Roster};
+
+/// The refusal to remove an isolated control plane.
+pub const FIXED_MEMBERS: &str = "the control planes of an isolated cluster cannot be removed, because their \
+    number is fixed; `coracle node stop NAME` stops one, and a damaged one is rebuilt when it starts";
 
 pub struct Membership {
     /// This server, as it would apply.
@@ -54,7 +59,15 @@ impl Membership {
             };
             let (url, vip) =
                 known.record.map(|record| (record.url(), record.vip)).unwrap_or_default();
-            Listed { name: known.name, url, role: role.to_owned(), serving: known.is_serving, vip }
+            let isolated = is_inside();
+            Listed {
+                name: known.name,
+                url,
+                role: role.to_owned(),
+                serving: known.is_serving,
+                vip,
+                isolated,
+            }
         };
         Ok(self.known().await?.into_iter().map(listed).collect())
     }
@@ -91,6 +104,9 @@ impl Membership {
     }
 
     pub async fn remove(&self, name: &str) -> anyhow::Result<()> {
+        if is_inside() {
+            return Err(refused(409, FIXED_MEMBERS));
+        }
         if name == self.own.name {
             return Err(refused(409, "a server cannot remove itself; ask another"));
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use axum::http::Request;
+pub use local::control_planes::SHARED_FILES;
 use run::control::{PREFIX, Refusal};
 use serde::{Deserialize, Serialize};
 
@@ -13,21 +14,6 @@ use serde::{Deserialize, Serialize};
 pub const AUTHORITY: &str = "authority";
 /// Longer than the two changes of members that a replacement takes.
 const TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Files of `pki/` that all servers share. `ca.crt` is last: a directory that has it has all.
-pub const SHARED_FILES: [&str; 11] = [
-    settings::moved::FILE,
-    "encryption.yaml",
-    certs::rotation::REVOCATION_LISTS,
-    "sa.key",
-    "sa.pub",
-    "etcd/ca.key",
-    "etcd/ca.crt",
-    "front-proxy-ca.key",
-    "front-proxy-ca.crt",
-    "ca.key",
-    "ca.crt",
-];
 
 /// Those of [`SHARED_FILES`] that exist, by name.
 pub type Keys = BTreeMap<String, String>;
@@ -64,6 +50,9 @@ pub struct Listed {
     pub role: String,
     pub serving: bool,
     pub vip: Option<IpAddr>,
+    /// True for an isolated control plane, whose URL leads to it only from the cluster's nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub isolated: bool,
 }
 
 /// A server's answer that no repetition changes.

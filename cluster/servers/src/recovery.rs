@@ -4,12 +4,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
-use local::data_dir::{lock, store_path};
+use base::file::{self, Survives};
+use local::control_planes::{ControlPlane, IsolatedPlanes};
+use local::data_dir::{Entry, lock, store_path};
+use local::files::cannot;
 use run::up::tls::peer_client;
 use store::membership::Census;
 use store::{Embedded, Member};
 
-use crate::member;
+use crate::member::{self, Stopped};
+use crate::rebuild;
 use crate::roster::Roster;
 use crate::state::State;
 
@@ -42,13 +46,7 @@ pub async fn recover(data_dir: &Path, name: &str) -> anyhow::Result<()> {
         data_dir.display()
     );
     check_others_are_lost(data_dir, name).await?;
-    // First, or the next start might set the only store aside.
-    State::update(data_dir, |state| state.has_no_vote = false)?;
-    let store = member::open_alone(data_dir, name).await?;
-    let forgotten = Roster(store.clone()).keep_only(name).await;
-    store.shutdown().await;
-    forgotten?;
-    State::update(data_dir, |state| (state.others, state.is_removed) = (Vec::new(), false))?;
+    go_on_alone(data_dir, name).await?;
     println!(
         "{name} is the only server now; start it, and join the others with new data directories. \
          Keep their old ones, which may have the only copy of later writes"
@@ -56,8 +54,80 @@ pub async fn recover(data_dir: &Path, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Makes the newest whole store of a stopped isolated cluster that of its first control plane, and the only one.
+/// The others are set aside before that store gets a quorum of its own, so that no crash leaves two clusters.
+pub async fn recover_isolated(planes: &IsolatedPlanes) -> anyhow::Result<()> {
+    let first = &planes.first;
+    let _lock = lock(&first.data_dir)?;
+    ensure!(planes.is_founded(), "this cluster has no members yet: start it");
+    let survivor = if planes.is_split() { first } else { choose_survivor(planes).await? };
+    if survivor.name != first.name {
+        let own = store_path(&first.data_dir);
+        rebuild::require_movable(&survivor.data_dir)?;
+        if own.exists() {
+            rebuild::require_movable(&first.data_dir)?;
+            member::set_aside(&first.data_dir, Entry::DamagedStore.name())?;
+            let aside = Entry::DamagedStore.at(&first.data_dir);
+            println!("the former store of {} is in {}", first.name, aside.display());
+        }
+        // First, or the next start might set the only store aside.
+        State::update(&first.data_dir, |state| state.has_no_vote = false)?;
+        let source = store_path(&survivor.data_dir);
+        file::rename(&source, &own, Survives::PowerLoss).with_context(cannot("move", &source))?;
+    }
+    for line in planes.set_others_aside()? {
+        println!("{line}");
+    }
+    go_on_alone(&first.data_dir, &first.name).await?;
+    println!(
+        "the cluster has the state of {} now; start it, and the other control planes are rebuilt. \
+         Keep their former stores, which may have the only copy of later writes",
+        survivor.name
+    );
+    Ok(())
+}
+
+async fn choose_survivor(planes: &IsolatedPlanes) -> anyhow::Result<&ControlPlane> {
+    let mut whole = Vec::new();
+    for plane in planes.all().filter(|plane| Embedded::exists_in(&store_path(&plane.data_dir))) {
+        match member::read_stopped(&plane.data_dir, &plane.name).await {
+            Ok(stopped) if stopped.members.is_empty() => {}
+            Ok(stopped) => whole.push((plane, stopped)),
+            Err(error) if rebuild::is_damage(&error) => {
+                println!("the store of {} is damaged", plane.name);
+            }
+            Err(error) => return Err(error.context(format!("node {}", plane.name))),
+        }
+    }
+    // Of equal ones, the earliest wins.
+    let newest = whole.iter().rev().max_by_key(|(_, store)| (store.revision, store.last_index));
+    let (survivor, newest) = newest.context(
+        "no control plane has a whole store; restore a backup, or see `coracle salvage --help`",
+    )?;
+    let voters = newest.members.iter().filter(|member| !member.is_learner);
+    let is_whole = |voter: &&Member| whole.iter().any(|(_, store)| store.id == voter.id);
+    let left = voters.clone().filter(is_whole).count();
+    let all = voters.count();
+    ensure!(
+        all == 1 || left <= all / 2,
+        "{left} of {all} control planes have a whole store, which is a quorum. Nothing was changed: \
+         start the cluster, and it rebuilds the stores that are damaged or missing"
+    );
+    Ok(survivor)
+}
+
+async fn go_on_alone(data_dir: &Path, name: &str) -> anyhow::Result<()> {
+    // First, or the next start might set the only store aside.
+    State::update(data_dir, |state| state.has_no_vote = false)?;
+    let store = member::open_alone(data_dir, name).await?;
+    let forgotten = Roster(store.clone()).keep_only(name).await;
+    store.shutdown().await;
+    forgotten?;
+    State::update(data_dir, |state| (state.others, state.is_removed) = (Vec::new(), false))
+}
+
 async fn check_others_are_lost(data_dir: &Path, name: &str) -> anyhow::Result<()> {
-    let (own, members) = member::read_members(data_dir, name).await?;
+    let Stopped { id: own, members, .. } = member::read_stopped(data_dir, name).await?;
     ensure!(
         !members.is_empty(),
         "the store of {} has received no data; recover another server",

@@ -4,16 +4,18 @@
 //! interrupted rotation can be repeated. A server takes a new token only with the signature of its present
 //! one: an administrator who could choose the token would get the authorities' keys.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use base::file::{self, Survives};
 use client::https::Kubeconfig;
 use client::light::Secret;
+use local::control_planes::ControlPlanes;
 use local::exit::Usage;
 use serde::{Deserialize, Serialize};
 
+use crate::pins;
 use crate::protocol::{Listed, call, refused};
 use crate::state::State;
 use crate::token::{AGENT_FILE, SERVER_FILE, Token, WITNESS_FILE, is_same};
@@ -60,13 +62,14 @@ pub fn accept(data_dir: &Path, replacement: &Replacement) -> anyhow::Result<()> 
         let way_out = "it has another server token; copy the file server-token there";
         return Err(refused(401, way_out));
     }
-    let authorities = base::textfile::read(&data_dir.join("pki/ca.crt"))?;
+    let authorities = pins::authorities(data_dir)?;
+    let _lock = pins::lock_token_files();
     for (name, token) in
         [(AGENT_FILE, new.for_agents()), (WITNESS_FILE, new.for_witness()), (SERVER_FILE, new)]
     {
         token.write(&data_dir.join(name), &authorities)?;
     }
-    tracing::info!("the tokens of servers, agents and the witness are replaced");
+    tracing::info!("the tokens in {} are replaced", data_dir.display());
     Ok(())
 }
 
@@ -89,11 +92,8 @@ impl Rotate {
         let next = data_dir.join(NEXT_FILE);
         let begun = next.exists().then(|| Token::read(&next)).transpose()?;
         let new = self.choose(&old, begun.as_ref())?;
-        let (client, own) = (admin.client("coracle")?, State::read(data_dir)?.name);
-        let mut others: Vec<Listed> =
-            serde_json::from_str(&call(&client, "GET", "servers", Vec::new()).await?)?;
-        let at = others.iter().position(|server| server.name == own);
-        let own = others.remove(at.context("the kubeconfig is that of another cluster")?);
+        let client = admin.client("coracle")?;
+        let (own, others) = recipients(data_dir, &client).await?;
         if begun.is_none() {
             // Sending the present token changes nothing, and shows that each server would take a new one.
             for server in others.iter().chain([&own]) {
@@ -146,12 +146,43 @@ impl Rotate {
     }
 }
 
-async fn send(admin: &Kubeconfig, to: &Listed, old: &Token, new: &Token) -> anyhow::Result<()> {
+enum Recipient {
+    Server(Listed),
+    /// The data directory of an isolated control plane, which need not run.
+    Directory(PathBuf),
+}
+
+/// The server of `data_dir`, and the others.
+async fn recipients(
+    data_dir: &Path,
+    client: &kube::Client,
+) -> anyhow::Result<(Recipient, Vec<Recipient>)> {
+    let name = State::read(data_dir)?.name;
+    let mut others: Vec<Listed> =
+        serde_json::from_str(&call(client, "GET", "servers", Vec::new()).await?)?;
+    let at = others.iter().position(|server| server.name == name);
+    let own = others.remove(at.context("the kubeconfig is that of another cluster")?);
+    let ControlPlanes::Isolated(planes) = ControlPlanes::read(data_dir)? else {
+        return Ok((Recipient::Server(own), others.into_iter().map(Recipient::Server).collect()));
+    };
+    let others = planes.all().filter(|plane| plane.name != name);
+    let others = others.filter(|plane| plane.data_dir.join(SERVER_FILE).exists());
+    let others = others.map(|plane| Recipient::Directory(plane.data_dir.clone()));
+    Ok((Recipient::Directory(data_dir.to_owned()), others.collect()))
+}
+
+async fn send(admin: &Kubeconfig, to: &Recipient, old: &Token, new: &Token) -> anyhow::Result<()> {
+    let replacement =
+        Replacement { token: new.secret.clone(), signature: old.sign(ROTATE, &new.secret) };
+    let to = match to {
+        Recipient::Server(server) => server,
+        Recipient::Directory(path) => {
+            return accept(path, &replacement).with_context(|| path.display().to_string());
+        }
+    };
     ensure!(to.serving, "server {} is down", to.name);
     let mut admin = admin.clone();
     admin.server.clone_from(&to.url);
-    let replacement =
-        Replacement { token: new.secret.clone(), signature: old.sign(ROTATE, &new.secret) };
     let (client, body) = (admin.client("coracle")?, serde_json::to_vec(&replacement)?);
     let answer = call(&client, "PUT", "token", body).await;
     answer.map(drop).with_context(|| format!("server {}", to.name))

@@ -164,7 +164,15 @@ fn for_administrators() -> Router<Arc<Routes>> {
             async move { rotation::accept(&own.data_dir, &parse(body).await?).map(|()| json!({})) },
         )
     };
+    let change_keys = |own: Shared, body: Body| {
+        answer(async move {
+            let order = parse(body).await?;
+            let pki = own.data_dir.join("pki");
+            tokio::task::spawn_blocking(move || crate::keys::accept(&pki, &order)).await?
+        })
+    };
     Router::new()
+        .route("/key-changes", post(change_keys))
         .route("/servers", get(list).post(add))
         .route("/servers/{name}", delete(remove))
         .route("/token", put(token))

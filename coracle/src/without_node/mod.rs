@@ -19,6 +19,9 @@ pub const CLOSING: Option<&str> = Some(
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {}
 
+/// No cluster of this build has several control planes.
+pub const CHANGE_KEYS: Option<certs_tool::ChangeKeys> = None;
+
 pub fn run(command: Command, _log: &settings::logging::LogOptions) -> ExitCode {
     match command {}
 }

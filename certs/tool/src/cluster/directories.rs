@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use certs::cluster::Layout;
 
-use crate::Effect;
 use crate::command::Call;
 use crate::failure::Usage;
 use crate::flag::Flag;
+use crate::{Effect, KeyAction, KeyChange, Perform};
 
 pub(super) const CLUSTER: Flag =
     Flag::text("cluster", "name of a cluster of this host [default: as for other commands]");
@@ -51,6 +51,18 @@ pub(super) fn existing(call: &Call<'_>, effect: Effect) -> anyhow::Result<Layout
         );
     }
     Ok(layout)
+}
+
+/// Performs a change of keys in `layout`, and in the other control planes of its cluster.
+pub(super) fn change(
+    call: &Call<'_>,
+    layout: &Layout,
+    action: KeyAction<'_>,
+    perform: Perform<'_>,
+) -> anyhow::Result<()> {
+    let Some(change_keys) = call.host.change_keys else { return perform(layout) };
+    let is_for_this_host = call.flags.text(CERT_DIR).is_some();
+    change_keys(&KeyChange { layout, is_for_this_host, action }, perform)
 }
 
 fn data_dir(call: &Call<'_>, effect: Effect) -> anyhow::Result<PathBuf> {

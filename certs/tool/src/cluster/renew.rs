@@ -5,13 +5,13 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use certs::cluster::{LEAVES, Layout, LeafSpec, Renewal, RenewalOptions, write_renewal_request};
 
-use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, change, existing};
 use super::times::date;
 use super::{FORCE, KEY_ALGORITHM, VALIDITY_PERIOD, key_algorithm, lifetime, print_best_effort};
-use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::Flag;
+use crate::{Effect, KeyAction};
 
 const CSR_ONLY: Flag = Flag::switch("csr-only", "write keys and requests, and renew nothing");
 const CSR_DIR: Flag = Flag::text("csr-dir", "where --csr-only writes NAME.key and NAME.csr");
@@ -62,7 +62,9 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         Some(directory) => {
             write_requests(&layout, selection, &options, directory, call.flags.is_on(FORCE))
         }
-        None => renew(&layout, selection, &options),
+        None => {
+            change(call, &layout, KeyAction::Renew, &|layout| renew(layout, selection, &options))
+        }
     }
 }
 

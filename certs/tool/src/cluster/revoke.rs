@@ -4,17 +4,17 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use certs::Embedded;
-use certs::cluster::AuthorityKind;
+use certs::cluster::{AuthorityKind, Bundle};
 use certs::rotation::{REVOCATION_LISTS, revoke, revoke_serial};
 use certs::x509::{Certificate, Reason, Serial};
 use time::OffsetDateTime;
 
-use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, existing};
-use crate::Effect;
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, change, existing};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::Flag;
 use crate::output::print_line;
+use crate::{Effect, KeyAction};
 
 const SERIAL: Flag = Flag::text("serial", "serial number in decimal, in place of a file");
 const AUTHORITY: Flag =
@@ -33,7 +33,8 @@ pub(super) const COMMAND: Command = Command {
     help: "FILE is a certificate, or a kubeconfig with one inside. The CA's key signs a list in\n\
            crl.pem, in the PKI directory. A running cluster reads it within two seconds: the API, the\n\
            kubelet and the store refuse new connections and close existing ones, including watches. A\n\
-           revocation is permanent; replace a certificate of the cluster itself with `renew`.\n\n\
+           revocation is permanent; replace a certificate of the cluster itself with `renew`. It holds\n\
+           for all control planes, and is refused if a server is down; --cert-dir reaches no other host.\n\n\
            Examples:\n  {name} revoke-certificate leaked.kubeconfig --reason keyCompromise\n  {name} revoke-certificate --serial 1234 --authority etcd-ca",
     flags: &[CLUSTER, DATA_DIR, CERT_DIR, SERIAL, AUTHORITY, REASON],
     run,
@@ -45,19 +46,36 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         Reason::parse(reason).map_err(|error| Usage::error(format!("--reason: {error}")))?;
     let target = target(call)?;
     let layout = existing(call, Effect::Revokes)?;
-    let (pki, now) = (&layout.pki, OffsetDateTime::now_utc());
-    let told = match target {
+    let (authority, serial, certificate) = match target {
         Target::File(path) => {
             let certificate = read(Path::new(&path))?;
-            revoke(pki, &certificate, reason, now)?;
-            format!("{} with serial number {}", certificate.subject(), certificate.serial())
+            (issuer(&layout.pki, &certificate)?, certificate.serial().clone(), Some(certificate))
         }
-        Target::Serial(kind, serial) => {
-            revoke_serial(pki, kind, &serial, reason, now)?;
-            format!("serial number {serial} of {}", kind.name())
-        }
+        Target::Serial(kind, serial) => (kind, serial, None),
     };
-    print_line(&format!("revoked {told} in {}", pki.join(REVOCATION_LISTS).display()))
+    change(call, &layout, KeyAction::Revoke { authority, serial: &serial, reason }, &|layout| {
+        let pki = &layout.pki;
+        let now = OffsetDateTime::now_utc();
+        let told = if let Some(certificate) = &certificate {
+            revoke(pki, certificate, reason, now)?;
+            format!("{} with serial number {serial}", certificate.subject())
+        } else {
+            revoke_serial(pki, authority, &serial, reason, now)?;
+            format!("serial number {serial} of {}", authority.name())
+        };
+        print_line(&format!("revoked {told} in {}", pki.join(REVOCATION_LISTS).display()))
+    })
+}
+
+fn issuer(pki: &Path, certificate: &Certificate) -> anyhow::Result<AuthorityKind> {
+    for kind in AuthorityKind::ALL {
+        let bundle = Bundle::read(&pki.join(format!("{}.crt", kind.path())))?;
+        let mut authorities = bundle.iter().flat_map(Bundle::certificates);
+        if authorities.any(|authority| certificate.verify_issued_by(authority).is_ok()) {
+            return Ok(kind);
+        }
+    }
+    bail!("cannot revoke {}: no CA of this cluster has signed it", certificate.subject())
 }
 
 enum Target {

@@ -1,18 +1,18 @@
 //! `rotate-ca`: replaces an authority of a cluster by a new one.
 
 use anyhow::bail;
-use certs::cluster::{AuthorityKind, Settings};
+use certs::cluster::{AuthorityKind, Layout, Settings};
 use certs::rotation::{Pace, Phase, Step, advance, min_pace};
 use time::OffsetDateTime;
 
-use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, change, existing};
 use super::times::timestamp;
 use super::{KEY_ALGORITHM, key_algorithm, lifetime};
-use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Kind};
 use crate::output::print_line;
+use crate::{Effect, KeyAction};
 
 const STEP: Flag = Flag::text("step", "take only this step: announce, switch or retire");
 const PACE: Flag = Flag::text(
@@ -33,16 +33,16 @@ pub(super) const COMMAND: Command = Command {
         "all|NAME --step announce|switch|retire [--cert-dir DIR]",
     ],
     help: "NAME is ca, etcd-ca or front-proxy-ca. The command generates a successor and announces it: from\n\
-           then on both are trusted. `coracle up` takes the next steps automatically, now or when it is\n\
+           then on both are trusted. The cluster takes the next steps automatically, now or when it is\n\
            started: after --pace the successor signs, and all certificates are issued again; after\n\
            another --pace the former CA is no longer trusted. No connection is lost. With the\n\
            default, kubeconfigs that were handed out expire before that; with a shorter --pace those\n\
            that were not replaced stop working. For ca the key that signs service-account tokens is\n\
            replaced too.\n\n\
-           With --step there are no automatic steps, so that hosts that share a CA can take each\n\
-           step together. Announce on one, copy NAME.next.crt and NAME.next.key to the others, announce\n\
-           there; then switch on all, and run `{name} renew all` where no `coracle up` runs; then retire\n\
-           on all.\n\n\
+           With --step there are no automatic steps. Each step holds for all control planes of the\n\
+           cluster, and is refused if a server cannot follow. With --cert-dir it reaches no other host:\n\
+           announce on one, copy NAME.next.crt, NAME.next.key and sa.next.key to the others, announce\n\
+           there; then switch on all, run `{name} renew all` on all, and retire on all.\n\n\
            Examples:\n  {name} rotate-ca all\n  {name} rotate-ca etcd-ca --step announce --cert-dir /etc/kubernetes/pki",
     flags: &[CLUSTER, DATA_DIR, CERT_DIR, STEP, PACE, KEY_ALGORITHM, VALIDITY_PERIOD],
     run,
@@ -60,10 +60,21 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     };
     let layout = existing(call, Effect::Revokes)?;
     let step = step.unwrap_or(Step::Announce);
+    let action = KeyAction::Rollover { authorities: kinds, step };
+    change(call, &layout, action, &|layout| take_step(layout, kinds, &settings, step, pace))
+}
+
+fn take_step(
+    layout: &Layout,
+    kinds: &[AuthorityKind],
+    settings: &Settings,
+    step: Step,
+    pace: Option<Pace>,
+) -> anyhow::Result<()> {
     let mut refusals = Vec::new();
     for kind in kinds {
         let now = OffsetDateTime::now_utc();
-        match advance(&layout.pki, *kind, &settings, step, pace, now) {
+        match advance(&layout.pki, *kind, settings, step, pace, now) {
             Ok(phase) => print_line(&sentence(*kind, phase))?,
             Err(error) => refusals.push(format!("{:#}", anyhow::Error::from(error))),
         }

@@ -76,7 +76,8 @@ fn settings(options: &Settings) -> PkiSettings {
             .chain(options.network.node_external_ip.iter().map(ToString::to_string))
             .chain(in_domain)
             .collect(),
-        shares_authorities: options.host.is_server,
+        // The first isolated control plane begins a rollover for all of them.
+        shares_authorities: options.host.is_server && !crate::isolated::inside::is_first(),
         ..PkiSettings::default()
     }
 }

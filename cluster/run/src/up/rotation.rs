@@ -17,6 +17,7 @@ use certs::cluster::{AuthorityKind, ClusterPki, Settings};
 use certs::rotation::{Expiry, Round, Step, round, round_after_on};
 use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
+use local::control_planes::IsolatedPlanes;
 use local::reserve;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -82,7 +83,12 @@ impl Rotation {
     }
 
     /// Never returns.
-    pub async fn run(mut self, host: HostWatch, events: EventRecorder) {
+    pub async fn run(self, host: HostWatch, events: EventRecorder) {
+        let data_dir = base::file::parent(&self.config.pki).to_owned();
+        tokio::join!(self.renew(host, events), share_keys(&data_dir));
+    }
+
+    async fn renew(mut self, host: HostWatch, events: EventRecorder) {
         self.report_expiring(&events);
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
@@ -150,6 +156,21 @@ impl Rotation {
             tracing::warn!("{message}");
             events.event_about(subject(), EventType::Warning, "CertificateExpiring", message);
         }
+    }
+}
+
+/// On the first of several isolated control planes, passes automatic steps and edited files on to the others.
+/// Returns at once on any other host.
+async fn share_keys(data_dir: &Path) {
+    // The machine's process has read the same file before it started this one.
+    let Ok(Some(planes)) = IsolatedPlanes::read(data_dir) else { return };
+    loop {
+        let planes = planes.clone();
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || planes.share_keys()).await {
+            tracing::error!("{error:#}");
+            tokio::time::sleep(PAUSE_AFTER_FAILURE).await;
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 

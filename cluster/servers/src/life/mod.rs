@@ -37,7 +37,7 @@ use crate::protocol::Applicant;
 use crate::roster::Roster;
 use crate::state::State;
 use crate::token::{SERVER_FILE, Token, WITNESS_FILE};
-use crate::{join, member, vip, witness};
+use crate::{join, member, pins, vip, witness};
 
 /// Time for the proxies of all nodes to stop sending pods here, before the port closes.
 const DRAIN_DELAY: Duration = Duration::from_millis(500);
@@ -182,10 +182,7 @@ impl<'a> Server<'a> {
     }
 
     fn write_token(&self, file: &str, token: &Token) -> anyhow::Result<()> {
-        token.write(
-            &self.data_dir.path().join(file),
-            &base::textfile::read(&self.data_dir.pki().join("ca.crt"))?,
-        )
+        token.write(&self.data_dir.path().join(file), &pins::authorities(self.data_dir.path())?)
     }
 
     pub fn is_removed(&self) -> bool {

@@ -1,19 +1,21 @@
 //! A server's start, first half: its member of the store, or the connection to an external etcd.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use certs::x509::Certificate;
 use run::up::cluster_store::{ClusterStore, member_config};
 use run::up::control_plane::serve_etcd;
 use run::up::listeners::EtcdListeners;
 use run::up::tls::{Tls, peer_client};
-use store::{KeyRange, RangeRequest, Store};
+use store::{Config, Embedded, KeyRange, RangeRequest, Store};
 use tokio::net::TcpListener;
 
 use super::Server;
+use crate::protocol::Applicant;
 use crate::roster::{Record, Roster};
-use crate::{join, member, witness};
+use crate::{join, member, rebuild, witness};
 
 impl Server<'_> {
     /// Returns once the store answers. `port` is the API's; `listeners` are `None` with an external etcd.
@@ -37,7 +39,7 @@ impl Server<'_> {
         );
         config.cluster.peer_tls = Some(peer_client(&self.data_dir.pki())?);
         let own = self.applicant(port, Some(peer_url.clone()));
-        let member = member::open(config, self.data_dir, &own, &self.contacts()).await?;
+        let member = self.open_member(config, &own).await?;
         let member = self.member.get_or_init(|| member);
         let token = self.remember(peer_url)?;
         serve_etcd(&self.store_listeners, listeners, member, tls);
@@ -57,6 +59,25 @@ impl Server<'_> {
             reached = self.reach_quorum(member) => reached.map(|()| store.clone()),
             failure = store.failed() => Err(failure),
         }
+    }
+
+    /// Opens the member, or a new one in place of a damaged one that the others can do without.
+    async fn open_member(&self, config: Config, own: &Applicant) -> anyhow::Result<Arc<Embedded>> {
+        let contacts = self.contacts();
+        let others = &self.state.others;
+        let damage = match member::open(config.clone(), self.data_dir, own, &contacts).await {
+            Err(error) if rebuild::is_damage(&error) && !others.is_empty() => error,
+            opened => return opened,
+        };
+        if others.len() == 1 && self.flags.witness.is_none() {
+            return Err(damage.context(
+                "the other server has no quorum to rebuild this one (see `coracle server recover --help`)",
+            ));
+        }
+        tracing::warn!("rebuilding this server's store from the other servers: {damage:#}");
+        let given_up = rebuild::give_up_member(self.data_dir, own, &contacts).await;
+        given_up.with_context(|| format!("{} is damaged", self.data_dir.store().display()))?;
+        member::open(config, self.data_dir, own, &contacts).await
     }
 
     /// True if the cluster in the store publishes this server's authority, which somebody has copied then.

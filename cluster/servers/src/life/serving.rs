@@ -22,7 +22,7 @@ use crate::roster::{Record, Roster};
 use crate::routes::Routes;
 use crate::token::{AGENT_FILE, SERVER_FILE, Token};
 use crate::tunnel::Entrance;
-use crate::vip;
+use crate::{pins, vip};
 
 impl Server<'_> {
     /// Enters the roster and opens the API's port.
@@ -82,6 +82,9 @@ impl Server<'_> {
                 listed.cancelled().await;
                 duties.run(own, roster, serving, data_dir).await;
             })
+        });
+        tasks.part("token-files", self.data_dir.path().to_owned(), |data_dir, stop| {
+            stop.run_until_cancelled_owned(pins::follow(data_dir))
         });
         tasks.part("endpoints", peers, apiserver::Peers::run);
         if let Some(volumes) = volumes {
@@ -162,7 +165,7 @@ impl Server<'_> {
             Err(_) => self.flags.server.is_some() && self.token.is_some(),
         };
         let secret = (!is_created).then_some(own.agent_secret()?);
-        let authorities = base::textfile::read(&self.data_dir.pki().join("ca.crt"))?;
+        let authorities = pins::authorities(self.data_dir.path())?;
         let file = (self.data_dir.path().join(AGENT_FILE), token, authorities);
         let with = (cluster.admin(), secret, file);
         now_or_later(&self.presence, "agent-token", with, |(admin, secret, file)| async move {

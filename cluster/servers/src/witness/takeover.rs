@@ -126,7 +126,7 @@ impl Takeover {
 
 /// Puts the stopped store aside and starts the program again, which then joins as a new member.
 pub fn join_again(data_dir: &Path) -> anyhow::Result<()> {
-    tracing::warn!("the other server has gone on alone; joining it again");
+    tracing::warn!("the cluster has gone on without this server; joining it again");
     // Without a store, a server that has joined never founds a cluster.
     State::update(data_dir, |state| state.has_joined = true)?;
     set_aside(data_dir, FORMER_STORE)?;
