@@ -299,6 +299,24 @@ fn damage_in_a_needed_log_entry_names_the_salvage() {
     assert!(names.contains("before") && !names.contains("after"), "{names}");
 }
 
+#[test]
+fn damage_in_an_applied_log_entry_stops_neither_a_backup_nor_a_start() {
+    let mut cluster = Up::bare().start();
+    cluster.kubectl(&["create", "configmap", "rotten"]).ok();
+    cluster.stop();
+    let wal = first_log_segment(&cluster.data_dir.join("store"));
+    let mut bytes = fs::read(&wal).expect("readable");
+    let at = bytes.windows(6).position(|found| found == b"rotten").expect("its entry");
+    bytes[at] ^= 1;
+    fs::write(&wal, &bytes).expect("writable");
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("saved.tar.gz");
+    run(coracle().arg("backup").arg(file).arg("--data-dir").arg(&cluster.data_dir), "").ok();
+    assert!(fs::read(&wal).expect("readable") == bytes);
+    cluster.restart();
+    cluster.kubectl(&["get", "configmap", "rotten"]).ok();
+}
+
 /// The oldest segment of the write-ahead log.
 fn first_log_segment(store: &Path) -> std::path::PathBuf {
     let mut segments: Vec<_> = fs::read_dir(store.join("wal"))

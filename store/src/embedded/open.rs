@@ -71,7 +71,13 @@ impl Embedded {
             match (opened, config.data_dir.clone()) {
                 // The simulation damages no such file, so there a salvage would hide a bug.
                 (Err(error), Some(dir)) if error.is_damage() && !work::is_in_line() => {
-                    let salvaged = work::blocking(move || salvage::at_start(&dir, error)).await;
+                    // A caller that opens a copy may have silenced the log of its own thread.
+                    let log = tracing::dispatcher::get_default(tracing::Dispatch::clone);
+                    let salvaged = work::blocking(move || {
+                        let _log = tracing::dispatcher::set_default(&log);
+                        salvage::at_start(&dir, error)
+                    })
+                    .await;
                     salvaged.map_err(raft_failed)??;
                     Self::assemble(config, network).await
                 }

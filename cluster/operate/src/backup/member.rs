@@ -5,7 +5,7 @@
 
 use std::fs::{self, File};
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -19,7 +19,10 @@ use store::snapshot::SnapshotFormat;
 use store::{Embedded, InitialMember, InitialState, Member};
 
 /// A private copy of a member's log and snapshots.
-pub struct StoreCopy(Scratch);
+pub struct StoreCopy {
+    copy: Scratch,
+    original: PathBuf,
+}
 
 /// The members that a store knows.
 pub struct Membership {
@@ -41,7 +44,7 @@ impl StoreCopy {
         for directory in ["", "wal", "snap"] {
             copy_files(&original.join(directory), &copy.path().join(directory))?;
         }
-        Ok(Self(copy))
+        Ok(Self { copy, original })
     }
 
     pub fn membership(&self) -> anyhow::Result<Membership> {
@@ -70,14 +73,39 @@ impl StoreCopy {
         mut config: store::Config,
         work: impl FnOnce(&Arc<Embedded>, &tokio::runtime::Runtime) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        config.data_dir = Some(self.0.path().into());
+        config.data_dir = Some(self.copy.path().into());
         // Its warning about a new cluster would read as one about the original.
         let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
         let runtime = wait::runtime()?;
-        let store = runtime.block_on(Embedded::open(config))?;
+        let store = self.open(config, &runtime)?;
         let outcome = work(&store, &runtime);
         runtime.block_on(store.discard());
         outcome
+    }
+
+    /// sled is copied only if the other files are damaged: a start then needs it to salvage them.
+    fn open(
+        &self,
+        config: store::Config,
+        runtime: &tokio::runtime::Runtime,
+    ) -> anyhow::Result<Arc<Embedded>> {
+        let damage = match runtime.block_on(Embedded::open(config.clone())) {
+            Err(error) if error.is_damage() => error.without_advice(),
+            opened => return Ok(opened?),
+        };
+        let original = self.original.to_string_lossy();
+        let damage = damage.replace(&*self.copy.path().to_string_lossy(), &original);
+        copy_tree(&self.original.join("sled"), &self.copy.path().join("sled"))?;
+        let store = match runtime.block_on(Embedded::open(config)) {
+            Err(error) if error.is_damage() => {
+                anyhow::bail!(
+                    "{damage}; `coracle salvage --data-dir {original}` shows what can be kept"
+                )
+            }
+            opened => opened?,
+        };
+        eprintln!("warning: {damage}; the store's other files have every write");
+        Ok(store)
     }
 }
 
@@ -117,6 +145,16 @@ async fn stream(store: &Embedded, format: SnapshotFormat, file: &mut File) -> an
     let mut snapshot = store.snapshot_as(format).await?;
     while let Some(piece) = snapshot.next().await {
         file.write_all(&piece?)?;
+    }
+    Ok(())
+}
+
+fn copy_tree(from: &Path, to: &Path) -> anyhow::Result<()> {
+    copy_files(from, to)?;
+    for name in files::names(from)? {
+        if from.join(&name).symlink_metadata().is_ok_and(|entry| entry.is_dir()) {
+            copy_tree(&from.join(&name), &to.join(&name))?;
+        }
     }
     Ok(())
 }
