@@ -172,7 +172,8 @@ fn the_readme_leads_from_a_clone_to_an_application() {
     let readme = include_str!("../../README.md");
     let first = blocks(readme).next().expect("a block");
     assert_eq!(first, [format!("{INSTALL}coracle up").as_str(), TEST]);
-    follow(readme, &FIRST_APPLICATION);
+    let restored = [("kubectl --kubeconfig restored/", "web")];
+    follow(readme, &[&FIRST_APPLICATION[..], &restored[..]].concat());
 }
 
 #[test]
