@@ -10,12 +10,18 @@ from .checks import Object
 
 NAMESPACE = "chaos"
 GROUPS = {"deployments": "apps", "daemonsets": "apps", "jobs": "batch", "endpointslices": "discovery.k8s.io"}
+GROUP = "chaos.example"
+DEFINITION = f"widgets.{GROUP}"
+# The custom resource in the two versions that are always served.
+WIDGETS = {"widgets.v1": f"{GROUP}/v1", "widgets.v2": f"{GROUP}/v2"}
 CLUSTER_WIDE = ("namespaces", "nodes", "persistentvolumes")
 # Seconds for an answer.
 TIMEOUT = 10
 
 
 def path_of(resource: str) -> str:
+    if resource in WIDGETS:
+        return f"/apis/{WIDGETS[resource]}/namespaces/{NAMESPACE}/widgets"
     group = f"/apis/{GROUPS[resource]}/v1" if resource in GROUPS else "/api/v1"
     return f"{group}/{resource}" if resource in CLUSTER_WIDE else f"{group}/namespaces/{NAMESPACE}/{resource}"
 

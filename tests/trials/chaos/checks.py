@@ -62,6 +62,16 @@ def differences(view: View, fresh: View) -> list[str]:
     return sorted(found)
 
 
+def omissions(listed: Iterable[Object], lasting: Sequence[str]) -> list[str]:
+    """A list has every object that nobody deletes. A later list would mend a view, but too late for an operator."""
+    missing = set(lasting) - {one["metadata"]["name"] for one in listed}
+    return [f"listed only {len(lasting) - len(missing)} of {len(lasting)} lasting objects"] if missing else []
+
+
+def unconverted(objects: Iterable[Object], version: str) -> list[str]:
+    return [f"got {key_of(one)} in {one['apiVersion']}" for one in objects if one["apiVersion"] != version]
+
+
 def misfits(view: View, reached: int, kind: str, one: Object) -> list[str]:
     """Why an event cannot follow a view. This shows a gap even if a later list mends the view."""
     key, version = key_of(one), int(one["metadata"]["resourceVersion"])

@@ -2,7 +2,18 @@
 
 import unittest
 
-from .checks import Object, Write, differences, lost_writes, misfits, outages, unrecorded, unsettled
+from .checks import (
+    Object,
+    Write,
+    differences,
+    lost_writes,
+    misfits,
+    omissions,
+    outages,
+    unconverted,
+    unrecorded,
+    unsettled,
+)
 
 READY = {"conditions": [{"type": "Ready", "status": "True"}]}
 
@@ -60,6 +71,16 @@ class Checks(unittest.TestCase):
         self.assertEqual(differences(view, dict(view)), [])
         found = differences(view, {"same": ("u", 1), "old": ("u", 2), "new": ("u", 1)})
         self.assertEqual(found, ["has old as ('u', 1), not ('u', 2)", "keeps gone, which is gone", "lacks new"])
+
+    def test_a_list_has_every_lasting_object(self) -> None:
+        for names, is_right in [("ab", True), ("abc", True), ("ac", False), ("", False)]:
+            listed = [{"metadata": {"name": name}} for name in names]
+            self.assertEqual(not omissions(listed, ["a", "b"]), is_right, names)
+
+    def test_objects_come_in_the_requested_version(self) -> None:
+        objects = [{"apiVersion": "g/v1", "metadata": {"name": "a"}}]
+        self.assertEqual(unconverted(objects, "g/v1"), [])
+        self.assertEqual(unconverted(objects, "g/v2"), ["got /a in g/v1"])
 
     def test_an_event_fits_the_view(self) -> None:
         for kind, name, version, fits in [

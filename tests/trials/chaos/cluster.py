@@ -8,9 +8,11 @@ from lab.api import ERRORS
 from lab.cluster import VIP, Cluster
 from lab.node import Node
 
-from .api import Api
+from .api import TIMEOUT, Api
+from .keys import Keys
 from .node import FaultyNode
 from .schedule import AGENTS, LEADER, SERVERS
+from .webhooks import ADDRESS
 from .workload import AGENT_LABEL
 
 CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "harness/rust/shifted_clock.c"
@@ -37,14 +39,15 @@ class FaultyCluster(Cluster):
         run("cc", "-shared", "-fPIC", CLOCK_SOURCE, "-ldl", "-o", clock)
         hosts = enumerate(SERVERS + AGENTS, 2)
         self.nodes = {name: FaultyNode(lab, name, number, binary, clock) for number, name in hosts}
+        self.keys = Keys(lab.work / "keys.json", [self.nodes[name] for name in SERVERS])
         for name in SERVERS:
-            self.join(self.nodes[name], "server", f"--vip={VIP}", SHORT_PRESSURE)
+            self.join(self.nodes[name], "server", f"--vip={VIP}", f"--tls-san={ADDRESS}", SHORT_PRESSURE, *self.keys.flags)
         for name in AGENTS:
             self.join(self.nodes[name], "agent", *AGENT_FLAGS)
         self.tls = tls_of(self.kubeconfig)
 
-    def api(self, server: Node | None = None) -> Api:
-        return Api(server.address if server else VIP, self.tls)
+    def api(self, server: Node | None = None, timeout: float = TIMEOUT) -> Api:
+        return Api(server.address if server else VIP, self.tls, timeout)
 
     def find(self, name: str) -> FaultyNode:
         return self.nodes[self.leader().name if name == LEADER else name]

@@ -9,8 +9,9 @@ from collections.abc import Mapping
 
 from lab.api import ERRORS, Refusal
 
-from .api import TIMEOUT, Api
-from .checks import Object, View, key_of, misfits, view_of
+from .api import TIMEOUT, WIDGETS, Api
+from .checks import Object, View, key_of, misfits, omissions, unconverted, view_of
+from .widgets import LASTING
 
 SUBJECTS = [
     ("configmaps", ""),
@@ -23,6 +24,8 @@ SUBJECTS = [
     ("persistentvolumeclaims", ""),
     ("endpointslices", ""),
     ("nodes", ""),
+    ("widgets.v1", ""),
+    ("widgets.v2", "labelSelector=side%21%3Dleft"),
 ]
 # Seconds after which the server ends a watch. Those of client-go are minutes, which would hardly try resumption.
 WATCH_SECONDS = (5, 20)
@@ -66,6 +69,8 @@ class Informer:
         listed = int(answer["metadata"]["resourceVersion"])
         if listed < self._version:
             self.violations.append(f"got a list at version {listed} after version {self._version}")
+        if self.resource in WIDGETS:
+            self.violations += omissions(answer["items"], LASTING) + unconverted(answer["items"], WIDGETS[self.resource])
         with self._lock:
             self._view = view_of(answer["items"] or [])
         self._version, self._must_list, self._is_expired, self.lists = listed, False, False, self.lists + 1
@@ -83,6 +88,10 @@ class Informer:
 
     def _apply(self, kind: str, one: Object) -> None:
         self.violations += misfits(self._view, self._version, kind, one)
+        if self.resource in WIDGETS:
+            self.violations += unconverted([one], WIDGETS[self.resource])
+            if kind == "DELETED" and one["metadata"]["name"] in LASTING:
+                self.violations.append(f"got DELETED of {key_of(one)}, which nobody deletes")
         self.events[int(one["metadata"]["resourceVersion"])] += 1
         with self._lock:
             if kind == "DELETED":

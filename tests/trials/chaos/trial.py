@@ -11,13 +11,15 @@ from functools import partial
 from lab import Failure, until
 
 from . import checks
-from .api import NAMESPACE
+from .api import NAMESPACE, WIDGETS
 from .cluster import SAVED, FaultyCluster
 from .faults import inflict
 from .informer import SUBJECTS, Informer
 from .loops import Loops
 from .probe import Pod, Probe, steady_pods
 from .schedule import AGENTS, Fault, Kind
+from .webhooks import Webhooks
+from .widgets import Upgrades
 from .workload import Workload, install
 from .writes import BATCH, Writer, burst, recorded_values
 
@@ -25,6 +27,9 @@ from .writes import BATCH, Writer, burst, recorded_values
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
 # Seconds between two steps of the load.
 WRITE_PAUSE, PROBE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 0.2, 6, 15, 0.5
+WIDGET_PAUSE = 2
+UPGRADE_PAUSE = 4
+ROTATION_PAUSE = 20
 # Seconds after a recovery in which a server may still take the store for full.
 FULL_LAG = 3
 JOURNAL = "the history has each write"
@@ -57,9 +62,16 @@ class Trial:
         self.pod_probes = {name: Probe(node, self.pods[name].address) for name, node in cluster.nodes.items()}
         self.service_probes = {name: Probe(node, service) for name, node in cluster.nodes.items()}
         self.writers = [Writer(server.name, cluster.api(server), seed) for server in cluster.servers]
+        self.webhooks = Webhooks(cluster.lab, cluster.first.data / "pki")
+        addresses = {server.name: server.address for server in cluster.servers}
+        self.upgrades = Upgrades(addresses, cluster.tls, self.webhooks.client_config, seed)
+        self.upgrades.install()
+        self.widget_writers = [
+            Writer(server.name, cluster.api(server), seed, resource)
+            for server, resource in zip(cluster.servers, itertools.cycle(WIDGETS))
+        ]
         # The ConfigMaps whose records may have given way to a full disk.
         self.forgettable: set[str] = set()
-        addresses = {server.name: server.address for server in cluster.servers}
         places = [*({name: address} for name, address in addresses.items()), addresses]
         self.informers = [Informer(*subject, place, cluster.tls, seed) for subject in SUBJECTS for place in places]
 
@@ -78,7 +90,11 @@ class Trial:
         self.expect("the cluster converges", self.unsettled, CONVERGENCE)
         self.expect("the Service answers every request", self.unanswered, RECOVERY)
         self.check_serving((begun, time.monotonic()))
-        self.check_writes()
+        self.expect("Widgets are stored with the last key", self.cluster.keys.outdated, RECOVERY)
+        self.check_writes("configmaps", self.writers)
+        self.check_writes("widgets.v1", self.widget_writers)
+        self.report(JOURNAL, self.unrecorded())
+        self.report("no read denies a Widget that exists", self.upgrades.violations)
         self.check_informers()
         self.observers.done.set()
         self.check_load()
@@ -86,12 +102,17 @@ class Trial:
             self.check_hosts()
 
     def start_load(self) -> None:
-        for informer in self.informers:
-            self.observers.add(informer.step, WATCH_PAUSE)
+        # The probes come first, or the time that the other threads take to start would count as an outage.
         for probe in [*self.pod_probes.values(), *self.service_probes.values()]:
             self.observers.add(probe.step, PROBE_PAUSE)
+        for informer in self.informers:
+            self.observers.add(informer.step, WATCH_PAUSE)
         for writer in self.writers:
             self.load.add(writer.step, WRITE_PAUSE)
+        for writer in self.widget_writers:
+            self.load.add(writer.step, WIDGET_PAUSE)
+        self.load.add(self.upgrades.step, UPGRADE_PAUSE)
+        self.load.add(self.cluster.keys.step, ROTATION_PAUSE)
         self.load.add(partial(self.workload.advance, self.cluster.api()), WORKLOAD_PAUSE)
         self.load.add(self.burst, BURST_PAUSE)
 
@@ -147,7 +168,7 @@ class Trial:
         return [
             f"at {server.name}, {line}"
             for server in self.cluster.servers
-            for line in checks.unrecorded(history, recorded_values(self.cluster.api(server)), self.forgettable)
+            for line in checks.unrecorded(history, recorded_values(self.cluster.api(server, RECOVERY)), self.forgettable)
         ]
 
     def unrecovered(self, rebooted: tuple[str, ...]) -> list[str]:
@@ -192,13 +213,13 @@ class Trial:
         pods = steady_pods(self.cluster.api())
         self.report("pods keep running", [f"{self.pods} became {pods}"] if pods != self.pods else [])
 
-    def check_writes(self) -> None:
-        history = {name: writes for writer in self.writers for name, writes in writer.history.items()}
+    def check_writes(self, resource: str, writers: list[Writer]) -> None:
+        history = {name: writes for writer in writers for name, writes in writer.history.items()}
         for server in self.cluster.servers:
-            objects = self.cluster.api(server).items("configmaps", "labelSelector=recorded")
+            objects = self.cluster.api(server, RECOVERY).items(resource, "labelSelector=recorded")
             stored = {one["metadata"]["name"]: one["data"]["value"] for one in objects}
-            self.report(f"no acknowledged write is lost at {server.name}", checks.lost_writes(history, stored))
-        self.report(JOURNAL, self.unrecorded())
+            promise = f"no acknowledged write of {resource} is lost at {server.name}"
+            self.report(promise, checks.lost_writes(history, stored))
 
     def check_informers(self) -> None:
         """A fault makes informers list again, which mends their views. So a last burst comes after all faults."""
@@ -224,6 +245,12 @@ class Trial:
         counts = [list(informer.events.values()) for informer in self.informers]
         done = {
             "acknowledged writes": sum(write.acknowledged for history in histories for write in history),
+            "Widgets": sum(len(writer.finished()) for writer in self.widget_writers),
+            "events of Widgets": sum(one.events.total() for one in self.informers if one.resource in WIDGETS),
+            "changes of definitions and webhooks": self.upgrades.changes,
+            "conversions": self.webhooks.reviews["ConversionReview"],
+            "admissions": self.webhooks.reviews["AdmissionReview"],
+            "key rotations": self.cluster.keys.rotations,
             "rollouts": self.workload.rollouts,
             "Jobs": len(self.workload.completed),
             "claims": sum(name.startswith("claim") for name in self.workload.completed),

@@ -6,8 +6,9 @@ import random
 from lab.api import ERRORS, Refusal
 from lab.node import Node
 
-from .api import NAMESPACE, Api
+from .api import NAMESPACE, WIDGETS, Api
 from .checks import Object, Write
+from .widgets import type_of
 
 # Changes that a watch takes from the server's cache at once: BATCH_CHANGES in apiserver/src/cache/ring.rs.
 BATCH = 64
@@ -19,10 +20,14 @@ def _metadata(name: str, purpose: str, number: int) -> Object:
 
 
 class Writer:
-    """Creates ConfigMaps at one server, moves each into or out of the informers' selector, and deletes some."""
+    """Creates objects at one server, moves each into or out of the informers' selector, and deletes some."""
 
-    def __init__(self, name: str, api: Api, seed: int) -> None:
+    def __init__(self, name: str, api: Api, seed: int, resource: str = "configmaps") -> None:
         self._name, self._api, self._dice = name, api, random.Random(f"{seed} {name}")
+        self._resource = resource
+        self._type = type_of(resource) if resource in WIDGETS else {}
+        # The PUT of a custom object would need its resource version.
+        self._update = "PATCH" if resource in WIDGETS else "PUT"
         self.history: dict[str, list[Write]] = {}
 
     def step(self) -> None:
@@ -30,11 +35,11 @@ class Writer:
         number = len(self.history)
         name = f"{self._name}-{number}"
         writes = self.history[name] = []
-        plan = [("POST", "", "created"), ("PUT", f"/{name}", "updated"), ("DELETE", f"/{name}", None)]
+        plan = [("POST", "", "created"), (self._update, f"/{name}", "updated"), ("DELETE", f"/{name}", None)]
         for turn, (method, rest, value) in enumerate(plan[: self._dice.randint(1, len(plan))]):
-            body = _metadata(name, "recorded", number + turn) | {"data": {"value": value}}
+            body = self._type | _metadata(name, "recorded", number + turn) | {"data": {"value": value}}
             try:
-                self._api.call(method, "configmaps", rest, body if value else None)
+                self._api.call(method, self._resource, rest, body if value else None)
             except ERRORS as error:
                 if not (isinstance(error, Refusal) and error.code < 500):
                     writes.append(Write(value, acknowledged=False))
