@@ -65,6 +65,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         Trial("hosts", [HERE / "hosts/run", f"--logs={logs}/hosts"], MACHINES),
         Trial("week", [HERE / "hosts/week/run", f"--logs={logs}/week"], [*MACHINES, "mmdebstrap", "curl"]),
         Trial("chaos", [HERE / "chaos/run", tested, "--duration=20m", f"--keep={logs}/chaos"], [*LAB, "cc", "mkfs.ext4"]),
+        Trial("walk", [HERE / "walk/run", tested, "--steps=143", f"--keep={logs}/walk"], [*LAB, "busybox", "newuidmap"]),
         *(
             Trial(f"availability-{scenario}", [*availability, scenario], [*cluster, "dig", checker])
             for scenario in ("three", "witness", "external")

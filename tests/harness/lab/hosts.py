@@ -75,7 +75,8 @@ class Host(Namespace):
     def __init__(self, lab: Lab, name: str, number: int, *, local: bool = False) -> None:
         super().__init__(f"/proc/self/fd/{lab.switch.file.fileno()}" if local else None)
         self.lab, self.name, self.address = lab, name, f"{NETWORK}.{number}"
-        self._prefix = [] if local else ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', name]
+        # The wrapper that gives a command this host's name.
+        self.prefix = [] if local else ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', name]
         if not local:
             self._plug_in()
         self._configure("lan" if local else "eth0")
@@ -95,7 +96,7 @@ class Host(Namespace):
         if name not in self.lab.processes:
             log.unlink(missing_ok=True)
         with self.entered():
-            process = self.lab.processes[name] = Process([*self._prefix, *words(line), *more], log, cwd)
+            process = self.lab.processes[name] = Process([*self.prefix, *words(line), *more], log, cwd)
         self.lab.callback(process.stop, timeout=STOP_TIMEOUT)
         return process
 
