@@ -22,6 +22,13 @@ fn a_restored_copy_displaces_no_backup_of_its_original() {
     assert_eq!(shell.ok("ls series/backups"), original);
     shell.ok("mv prod moved; coracle backup --repository series --keep 1 --data-dir moved");
     assert_eq!(shell.ok("ls series/backups | wc -l"), "1");
+
+    shell.ok("coracle restore --repository series --data-dir heir; coracle backup --repository series --data-dir heir");
+    assert!(shell.ok("coracle backup verify --repository series 2>&1").contains("(line 2,"));
+    shell.refuses(
+        "coracle restore --repository series --data-dir moved --force",
+        "name the one to use",
+    );
 }
 
 #[test]

@@ -12,7 +12,7 @@ use test_clusters::cluster::BackupChoice;
 use super::Unpacked;
 use super::manifest::Manifest;
 use crate::encryption::{self, Identities};
-use crate::repository::Location;
+use crate::repository::{Location, Repository};
 
 pub const PIPE: &str = "-";
 
@@ -102,6 +102,23 @@ impl Source {
         })
     }
 
+    /// Selects the backup of a repository for a restore into the directory `target`.
+    pub fn select_for(&self, target: &Path) -> anyhow::Result<()> {
+        if self.location.is_given() {
+            self.find(&self.location.open()?, Some(target))?;
+        }
+        Ok(())
+    }
+
+    fn find(&self, repository: &Repository, target: Option<&Path>) -> anyhow::Result<&String> {
+        if let Some(name) = self.found.get() {
+            return Ok(name);
+        }
+        let given = self.backup.as_ref().map(|name| name.display().to_string());
+        let name = repository.find(given, target)?;
+        Ok(self.found.get_or_init(|| name))
+    }
+
     /// Gives the tar stream to `consume`. It is verified once it has been read to its end.
     pub fn read<T>(
         &self,
@@ -117,14 +134,7 @@ impl Source {
             return consume(&mut stream).with_context(files::cannot("use the backup", file));
         }
         let repository = self.location.open()?;
-        let name = match self.found.get() {
-            Some(name) => name,
-            None => {
-                let name =
-                    repository.find(self.backup.as_ref().map(|it| it.display().to_string()))?;
-                self.found.get_or_init(|| name)
-            }
-        };
+        let name = self.find(&repository, None)?;
         let stream = repository.read(name, self.identities()?);
         stream
             .and_then(|mut stream| consume(&mut stream))

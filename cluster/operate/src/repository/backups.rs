@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Cursor, Read, Write};
 use std::num::NonZeroUsize;
+use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
@@ -99,8 +100,8 @@ impl Repository {
         Ok(backup)
     }
 
-    /// Checks a name, or returns that of the latest backup.
-    pub fn find(&self, name: Option<String>) -> anyhow::Result<String> {
+    /// Checks a name, or returns that of the latest backup. `target` is the directory that a restore fills.
+    pub fn find(&self, name: Option<String>, target: Option<&Path>) -> anyhow::Result<String> {
         let mut names = self.names()?;
         if let Some(name) = name {
             ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup ls`");
@@ -112,7 +113,14 @@ impl Repository {
         }
         let heads: Vec<String> =
             lines.numbers().iter().filter_map(|line| lines.head(*line)).map(shown).collect();
-        let latest = lines.latest().with_context(|| {
+        // A copy does not succeed an original that is still in use.
+        let is_unrivalled = |latest: &&Listed| {
+            let origin =
+                lines.0.iter().find(|it| Some(&it.name) == latest.lineage.succeeds.as_ref());
+            let original = origin.and_then(|origin| origin.lineage.writer.as_ref());
+            !original.is_some_and(|original| original.is_in_use(target))
+        };
+        let latest = lines.latest().filter(is_unrivalled).with_context(|| {
             format!(
                 "the repository has backups of a cluster and of its copies, so name the one to use. The latest of \
                  each are:\n  {}",

@@ -47,7 +47,7 @@ fn an_insertion_adds_little_and_survives_pruning() -> Result<()> {
     let before = repository.0.list("chunks")?.len();
     assert_eq!(repository.prune(None, NonZeroUsize::MIN)?, [FIRST]);
     assert_eq!(repository.0.list("chunks")?.len(), before - 1);
-    assert!(read(&repository, &repository.find(None)?)? == second);
+    assert!(read(&repository, &repository.find(None, None)?)? == second);
     Ok(())
 }
 
@@ -90,7 +90,7 @@ fn the_oldest_is_pruned_whatever_the_clock_says() -> Result<()> {
     for stamp in [FIRST, "19700101-000030-000", "20990101-000000-000", SECOND, SECOND] {
         let name = names::next(&repository.names()?, stamp);
         save(&repository, &name, b"")?;
-        assert_eq!(repository.find(None)?, name);
+        assert_eq!(repository.find(None, None)?, name);
         assert_eq!(
             repository.prune(None, NonZeroUsize::MIN)?,
             Vec::from_iter(former.replace(name))

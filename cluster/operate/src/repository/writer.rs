@@ -70,6 +70,14 @@ impl Writer {
         Ok(writer)
     }
 
+    /// True if its directory is on this host, and runs or is the `target` of a restore.
+    pub fn is_in_use(&self, target: Option<&Path>) -> bool {
+        let Some((host, directory)) = self.place.split_once(':') else { return false };
+        let directory = Path::new(directory);
+        let is_target = target.is_some_and(|it| it == directory || files::is_same(it, directory));
+        host == node_name::host_name() && (is_target || data_dir::holder(directory).is_some())
+    }
+
     pub fn shares_store_with(&self, other: &Self) -> bool {
         self.store.is_some() && self.store == other.store
     }

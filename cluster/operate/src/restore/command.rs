@@ -90,6 +90,7 @@ fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {
         "{} has a cluster; replace it with --force",
         path.display()
     );
+    source.select_for(path)?;
     let had_store = Entry::Store.at(path).exists();
     let record = match source.file()?.filter(|file| store::snapshot::format_of(file).is_ok()) {
         Some(file) => restore_snapshot(arguments, &file, &cluster)?,
