@@ -43,8 +43,10 @@ pub fn check(data_dir: &Path) -> anyhow::Result<()> {
 /// Refuses to found a store in a directory whose cluster has been ready. The store may have a disk of its own.
 pub fn check_store(data_dir: &Path) -> anyhow::Result<()> {
     let store = crate::data_dir::store_path(data_dir);
+    // A store that has lost its identity file is salvaged or refused when it is opened, and never founded.
+    let has_store = store::Embedded::exists_in(&store) || store.join("wal.synced").exists();
     ensure!(
-        store::Embedded::exists_in(&store) || crate::data_dir::identity(data_dir).is_none(),
+        has_store || crate::data_dir::identity(data_dir).is_none(),
         "{} has had a cluster, and {} has no store now: mount its disk, or restore a backup. To begin anew \
          there, remove {}",
         data_dir.display(),
