@@ -191,6 +191,8 @@ fn holders() -> String {
 
 async fn listen(address: IpAddr, port: u16) -> std::io::Result<Socket> {
     let listener = TcpListener::bind((address, port)).await?;
+    // With the default queue of 128, a burst of connections makes other visitors wait a second for their retry.
+    nix::sys::socket::listen(&listener, nix::sys::socket::Backlog::MAXCONN)?;
     let address = listener.local_addr()?;
     Ok((Arc::new(listener.into_std()?.into()), address))
 }
