@@ -14,8 +14,8 @@ use tests::{
 
 pub const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
 
-/// 2027-01-01 in Unix time, when all certificates and tokens of the fixtures are valid.
-const THEN: i64 = 1_798_761_600;
+/// 2027-01-01 08:00 in Unix time, when all certificates and tokens of the fixtures are valid.
+const THEN: i64 = 1_798_790_400;
 
 /// Prints the lines of the file `history` with the hashes of the values that the store returns.
 const HISTORY: &str = r#"while read -r revision key _; do
@@ -71,14 +71,30 @@ impl Fixture {
         run(bash.current_dir(&self.directory), "")
     }
 
-    /// Every recorded field has its value, and the recorded token is accepted.
-    fn assert_objects(&self, kubeconfig: &Path) {
-        let found = self.kubectl(kubeconfig, "get -f objects -o json", "").json();
-        for (index, line) in self.read("objects").lines().enumerate() {
+    /// The clock's variables, to put before a command in a shell.
+    fn clock_assignments(&self) -> String {
+        self.clock.environment().map(|(name, path)| format!("{name}={}", path.display())).join(" ")
+    }
+
+    /// Every field of the objects in `file` has its value.
+    fn assert_fields(&self, kubeconfig: &Path, file: &str) {
+        let found = self.kubectl(kubeconfig, &format!("get -f {file} -o json"), "").json();
+        for (index, line) in self.read(file).lines().enumerate() {
             let recorded: Value = serde_json::from_str(line).expect("JSON");
             let found = &found["items"][index];
             assert!(includes(found, &recorded), "{recorded}\nbecame\n{found}");
         }
+    }
+
+    /// Waits until the pod with the volume of a namespace runs.
+    fn await_keeper(&self, kubeconfig: &Path, namespace: &str) {
+        let exec = format!("-n {namespace} exec keeper-0 -- /hello exit 0");
+        eventually(&exec, || self.kubectl(kubeconfig, &exec, "").succeeded());
+    }
+
+    /// Every recorded field has its value, and the recorded token is accepted.
+    fn assert_objects(&self, kubeconfig: &Path) {
+        self.assert_fields(kubeconfig, "objects");
         let token = self.read("token");
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview",
             "spec": {"token": token.trim()}});
@@ -149,7 +165,7 @@ fn killed_servers_resume() {
     isolate_network();
     let line =
         "server --runtime=hollow --node-name=s1 --advertise-address=127.0.0.1 --data-dir=data";
-    for name in ["server-9b92b34", "server-b05d2b5"] {
+    for name in ["server-9b92b34", "server-b05d2b5", "server-043d426"] {
         let fixture = Fixture::unpack(name);
         let server = Process::start(fixture.coracle(line));
         assert!(server.take(1)[0].starts_with("ready in"));
@@ -161,12 +177,10 @@ fn killed_servers_resume() {
 fn additional_nodes_start_from_the_saved_flags_and_run_their_pods() {
     let fixture = Fixture::unpack("nodes-b05d2b5");
     let shell = Shell::new().with_data_dir("/var/lib/coracle");
-    let clock =
-        fixture.clock.environment().map(|(name, path)| format!("{name}={}", path.display()));
     shell.ok(&format!("mv {} $CORACLE_DATA_DIR", fixture.path("data").display()));
     // The recorded kubeconfig could be that of a real user of this machine.
     shell.ok(r#"sed -i "s|/home/user|$HOME|" $CORACLE_DATA_DIR/cluster.json"#);
-    shell.ok(&format!("{} coracle start", clock.join(" ")));
+    shell.ok(&format!("{} coracle start", fixture.clock_assignments()));
     let kubeconfig = Path::new("/var/lib/coracle/admin.kubeconfig");
     for pod in ["db-0", "db-1"] {
         let exec = format!("-n shop exec {pod} -- /hello exit 0");
@@ -200,6 +214,57 @@ fn backups_and_repositories_restore_their_objects() {
 }
 
 #[test]
+fn recorded_settings_history_and_bin_survive() {
+    let fixture = Fixture::unpack("nodes-043d426");
+    let shell = Shell::new().with_data_dir("/var/lib/coracle");
+    let unpacked = fixture.directory.path().display();
+    let coracle = |line: &str| shell.ok(&format!("{} coracle {line}", fixture.clock_assignments()));
+    shell.ok(&format!("mv {unpacked}/data $CORACLE_DATA_DIR; mv {unpacked}/manifests ."));
+    shell.ok(r#"sed -i "s|/mnt/home|$HOME|" $CORACLE_DATA_DIR/{cluster,settings}.json"#);
+    coracle("start");
+    let kubeconfig = Path::new("/var/lib/coracle/admin.kubeconfig");
+    fixture.await_keeper(kubeconfig, "kept");
+    fixture.assert_resumed(kubeconfig);
+    for object in ["namespace/binned", "secret/word -n kept"] {
+        coracle(&format!("undo --yes {object}"));
+    }
+    fixture.await_keeper(kubeconfig, "binned");
+    fixture.assert_fields(kubeconfig, "binned");
+    assert_eq!(shell.ok("sort $CORACLE_DATA_DIR/volumes/pvc-*/file"), "binned\nkept");
+    assert!(coracle("image list").contains("localhost/note"));
+}
+
+/// With the real clock, since isolated nodes cannot see the library of the shifted one.
+#[test]
+fn isolated_control_planes_resume_with_their_nodes_files() {
+    let fixture = Fixture::unpack("isolated-043d426");
+    let shell = Shell::new();
+    shell.ok(&format!("mkdir clusters; mv {} clusters", fixture.path("ha").display()));
+    shell.ok(r#"sed -i "s|/mnt/home|$HOME|" clusters/ha/cluster.json; coracle start ha"#);
+    let kubeconfig = shell.home().join("clusters/ha/data/admin.kubeconfig");
+    fixture.await_keeper(&kubeconfig, "kept");
+    fixture.assert_fields(&kubeconfig, "objects");
+    assert_eq!(shell.ok("coracle node exec coracle-worker cat /mnt/file"), "own");
+    assert_eq!(shell.ok("cat clusters/ha/data/volumes/pvc-*/file"), "kept");
+    assert_eq!(shell.ok("coracle node ls | grep -c stopped"), "1");
+}
+
+#[test]
+fn encrypted_backups_restore_their_objects_and_volumes() {
+    let fixture = Fixture::unpack("encrypted-043d426");
+    for (name, source) in
+        [("from-file", "backup.age"), ("from-repository", "--repository=repository")]
+    {
+        let restore = format!("restore --identity=key --data-dir={name} {source}");
+        run(&mut fixture.coracle(&restore), "").ok();
+        let file = format!("{name}/volumes/pvc-dec83be6-1414-4ab0-a785-75b68df34d05/file");
+        assert_eq!(fixture.read(&file).trim(), "kept");
+        let cluster = fixture.clock.of(Up::bare()).start_in(&fixture.path(name));
+        fixture.assert_objects(&cluster.kubeconfig());
+    }
+}
+
+#[test]
 fn a_saved_state_resumes() {
     let fixture = Fixture::unpack("state-b05d2b5");
     let cluster = TestCluster::start_as(fixture.coracle(""), &["--from=state"]);
@@ -216,7 +281,13 @@ fn a_store_of_the_first_release_has_its_keys() {
 
 #[test]
 fn a_killed_store_and_its_snapshots_have_history_leases_and_users() {
-    let (fixture, ports) = (Fixture::unpack("store-b05d2b5"), free_ports::<2>());
+    for name in ["store-b05d2b5", "store-043d426"] {
+        assert_store(&Fixture::unpack(name));
+    }
+}
+
+fn assert_store(fixture: &Fixture) {
+    let ports = free_ports::<2>();
     let peer = format!("http://127.0.0.1:{}", ports[1]);
     let flags =
         format!("--name=one --initial-cluster=one={peer} --initial-advertise-peer-urls={peer}");
