@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 use certs::ServerTrust;
 use certs::cluster::leaves::MASTERS;
 use certs::cluster::{AuthorityKind, ClusterAuthority, Layout};
@@ -148,10 +148,10 @@ impl<'a> Others<'a> {
     }
 
     async fn probe(&self, kind: AuthorityKind) -> anyhow::Result<Vec<(&'a str, Standing)>> {
-        self.send(kind, &Order::Probe).await.with_context(|| {
-            format!(
-                "nothing was changed, because not all servers can follow. Each must run this release, \
-                 or be removed; to change this host alone, name its files with --cert-dir {}",
+        self.send(kind, &Order::Probe).await.map_err(|error| {
+            anyhow!(
+                "nothing was changed: {error:#}. Every server must be up and run this release, or be \
+                 removed; to change this host alone, name its files with --cert-dir {}",
                 self.pki.display()
             )
         })
@@ -164,7 +164,7 @@ impl<'a> Others<'a> {
         order: &Order,
     ) -> anyhow::Result<Vec<(&'a str, Standing)>> {
         let has_key = !private_keys(self.pki, kind.path())?.is_empty();
-        anyhow::ensure!(has_key, "the key of the CA {} is not here", kind.name());
+        ensure!(has_key, "the key of the CA {} is not here", kind.name());
         let body = serde_json::to_vec(&order.sign(self.pki, kind)?)?;
         let mut answers = Vec::new();
         for (url, client) in &self.clients {
