@@ -25,6 +25,8 @@ use crate::up::ready::node_is_ready;
 pub const TIMEOUT: Duration = Duration::from_secs(150);
 /// The Service may have been deleted for good.
 const DNS_TIMEOUT: Duration = Duration::from_secs(20);
+/// The controller that publishes the CA may be switched off.
+const AUTHORITY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Of a file with a certificate, its chain and its key.
 const MAX_CERTIFICATE_BYTES: u64 = 64 << 10;
 
@@ -50,9 +52,31 @@ impl Admission {
         }
     }
 
+    /// A worker takes its CA from the ConfigMap. After a rotation in a stopped cluster, that has the retired one for a
+    /// moment, with which the worker could not connect again to learn better.
+    async fn await_published_authority(&self) -> anyhow::Result<()> {
+        const PATH: &str = "/api/v1/namespaces/kube-system/configmaps/kube-root-ca.crt";
+        let newest = Certificate::all_from_pem(&self.kubeconfig.authority_pem()?)?.pop();
+        let newest = newest.context("the administrator's kubeconfig has no CA")?;
+        let is_stale = |map: Value| {
+            let pem = map["data"]["ca.crt"].as_str().unwrap_or_default();
+            Certificate::all_from_pem(pem).is_ok_and(|published| !published.contains(&newest))
+        };
+        let begun = Instant::now();
+        while begun.elapsed() < AUTHORITY_TIMEOUT {
+            let found = rest::optional::<Value>(&self.admin, PATH).await;
+            if !found.ok().flatten().is_some_and(is_stale) {
+                break;
+            }
+            base::stall::pause(begun).await;
+        }
+        Ok(())
+    }
+
     /// Binds the name of a worker without keys to a new host key, and lets it join at `server`. The key decides,
     /// whatever a restored Node or an earlier worker of that name has left. `spec` is for a new Node.
     pub async fn invite(&self, name: &str, spec: Value, server: &str) -> anyhow::Result<Entrance> {
+        self.await_published_authority().await?;
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256)?;
         let metadata =
             json!({"name": name, "annotations": {HOST_KEY: fingerprint(key.public_key_der())}});
