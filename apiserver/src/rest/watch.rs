@@ -25,6 +25,10 @@ use crate::websocket;
 /// Maximum duration of a watch: a `timeoutSeconds` beyond it would overflow the clock.
 const MAX_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 
+/// A watch waits for a version that is at most this far ahead of the store. A restore raises the revision by twice as
+/// much or more, and its undo takes that back: a watcher from the time between would wait for good.
+const MAX_REVISIONS_AHEAD: i64 = 500_000_000;
+
 const PROTOBUF_STREAM: HeaderValue =
     HeaderValue::from_static("application/vnd.kubernetes.protobuf;stream=watch");
 
@@ -97,6 +101,12 @@ async fn begin(
             registry.wait_for(revision).await?;
         }
         ReadAt::NotOlderThan(revision) => {
+            let current = registry.reflector.revision();
+            if revision.saturating_sub(current) > MAX_REVISIONS_AHEAD {
+                return Err(Status::expired(format!(
+                    "resource version {revision} is from a store that was replaced ({current})"
+                )));
+            }
             let found = kind.cache.cursor_after(revision);
             let (cursor, has_unread) = found
                 .map_err(|lagged| Status::too_old_resource_version(revision, lagged.oldest))?;

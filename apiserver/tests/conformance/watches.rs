@@ -257,11 +257,21 @@ async fn what_fails_after_the_options_is_an_error_event() {
     assert_eq!((&error["type"], &error["object"]["code"]), (&json!("ERROR"), &json!(504)));
     assert_eq!(error["object"]["details"]["causes"][0]["reason"], "ResourceVersionTooLarge");
     assert_eq!(events.next().await, None);
-    // Without initial events a watch waits for its version, however far away.
+    // Without initial events a watch waits for its version.
     let query = format!("resourceVersion={future}&timeoutSeconds=5");
     let mut events = world.watch(&watch_uri(&query)).await;
     world.config_map("a", json!({})).await;
     assert_eq!(events.next().await, None);
+}
+
+#[tokio::test]
+async fn a_watcher_of_an_undone_restore_has_to_list_again() {
+    let world = World::new().await;
+    let restored = world.store.current_revision() + 1_000_000_000;
+    let query = format!("resourceVersion={restored}&timeoutSeconds=60");
+    let mut events = world.watch(&watch_uri(&query)).await;
+    let error = events.next().await.unwrap();
+    assert_eq!((&error["type"], &error["object"]["code"]), (&json!("ERROR"), &json!(410)));
 }
 
 #[tokio::test]
