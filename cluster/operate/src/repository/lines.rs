@@ -85,8 +85,10 @@ impl Lines {
 
     /// The place of a new backup at `revision`.
     pub fn place(&self, writer: &Writer, revision: i64) -> Lineage {
-        // Earlier releases named no writer. The revision of a restored copy has jumped.
-        let adopts_first = self.writers(FIRST_LINE).is_empty()
+        // Earlier releases named no writer. A copy that one of them restored is known by the jump of its revision.
+        let is_original = !writer.is_copy && writer.restored_from.is_none();
+        let adopts_first = is_original
+            && self.writers(FIRST_LINE).is_empty()
             && self.head(FIRST_LINE).is_some_and(|head| follows(revision, head.revision));
         let line = self.known_line(writer).or(adopts_first.then_some(FIRST_LINE));
         if let Some(head) = line.and_then(|line| self.head(line)) {
@@ -167,6 +169,7 @@ mod tests {
             has_peers: store == "s",
             inode: Some(inode),
             restored_from,
+            is_copy: who == "copied",
             ..Writer::default()
         }
     }
@@ -207,6 +210,8 @@ mod tests {
             ("prod:10 moved:20 in-place:11", "112", None),
             ("prod:10 in-place:11 peer:20?", "112", Some("in-place:11")),
             ("earlier:20 drill:11 prod:30", "121", Some("prod:30")),
+            ("earlier:20 copied:21 prod:30", "121", Some("prod:30")),
+            ("earlier:1000000005 drill:11", "12", None),
             ("earlier:20 heir:21", "12", Some("heir:21")),
             ("prod:20 peer:10?", "11", Some("prod:20")),
             ("prod:20 peer:30?", "11", Some("peer:30?")),

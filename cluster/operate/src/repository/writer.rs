@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
 use local::{files, node_name};
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,8 @@ pub struct Writer {
     pub inode: Option<u64>,
     /// The revision of the backup from which the directory was restored.
     pub restored_from: Option<i64>,
+    /// True if the directory was copied or restored beside its original.
+    pub is_copy: bool,
 }
 
 #[derive(Deserialize)]
@@ -43,11 +46,13 @@ impl Writer {
     pub fn from_directory(path: &Path, record: &Record) -> anyhow::Result<Self> {
         let machine_id = fs::read_to_string("/etc/machine-id").unwrap_or_default();
         let restored_from = fs::read_to_string(Entry::RestoredFrom.at(path)).unwrap_or_default();
+        let origin = Origin::read(path).ok().flatten().unwrap_or_default();
         let mut writer = Self {
             place: format!("{}:{}", node_name::host_name(), path.canonicalize()?.display()),
             machine: files::sha256(format!("coracle backup {}", machine_id.trim()).as_bytes()),
             cluster: data_dir::identity(path),
             restored_from: restored_from.trim().parse().ok(),
+            is_copy: origin.copy_of.is_some() || data_dir::is_copy(path),
             ..Self::default()
         };
         let store = data_dir::store_path(path);
