@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::choice::{ClusterChoice, Intent};
+use local::control_planes::ControlPlanes;
 use local::data_dir;
 use local::files::cannot;
 use local::output::ask;
@@ -53,8 +54,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         );
         return Ok(());
     }
+    // The lost end of the log may hide the first join, which the cluster's own files still tell.
+    let control_planes = ControlPlanes::read(local::files::parent(&dir))?;
     ensure!(
-        !salvage.has_peers,
+        !salvage.has_peers && matches!(control_planes, ControlPlanes::Single),
         "{}. If they are all lost, write a snapshot with --to FILE, and restore that",
         SalvageError::HasPeers
     );
