@@ -201,7 +201,8 @@ impl<F> Server<F> {
         let retired = self.retired.clone();
         let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
             asked.notify_one();
-            let exchange = (request.version() < Version::HTTP_2).then(|| meter.begin_exchange());
+            let exchange = (request.version() < Version::HTTP_2)
+                .then(|| meter.begin_exchange(request.uri(), request.headers()));
             let is_last =
                 exchange.as_ref().is_some_and(|one| one.is_last || retired.is_cancelled());
             offer_upgrade(&mut request);

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
+use http::{HeaderMap, Uri};
 use tokio::sync::Notify;
 
 use super::frames::Frames;
@@ -64,9 +65,10 @@ impl Meter {
     }
 
     /// Ends the head of an HTTP/1 request.
-    pub fn begin_exchange(&self) -> Exchange {
+    pub fn begin_exchange(&self, uri: &Uri, headers: &HeaderMap) -> Exchange {
         let mut state = self.lock();
-        let is_last = state.received > MAX_KEPT_BYTES;
+        // The received bytes may also be those of pipelined requests, whose client expects all its answers.
+        let is_last = state.received > MAX_KEPT_BYTES && head_bytes(uri, headers) > MAX_KEPT_BYTES;
         let earlier = if let Phase::Http1 { running } = state.phase { running } else { 0 };
         state.enter(Phase::Http1 { running: earlier + 1 });
         Exchange { meter: self.clone(), is_last }
@@ -99,6 +101,12 @@ impl Meter {
             state.hold(&ORDINARY, ORDINARY_COST);
         }
     }
+}
+
+fn head_bytes(uri: &Uri, headers: &HeaderMap) -> usize {
+    let target = uri.path_and_query().map_or(0, |target| target.as_str().len());
+    let fields = headers.iter().map(|(name, value)| name.as_str().len() + value.len());
+    target + fields.sum::<usize>()
 }
 
 impl State {
@@ -175,6 +183,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn pipelined_requests_keep_their_connection() {
+        let meter = Meter::new(1 << 20, Arc::default());
+        meter.secured();
+        meter.received(&b"GET / HTTP/1.1\r\n\r\n".repeat(10_000));
+        assert!(!meter.begin_exchange(&Uri::default(), &HeaderMap::new()).is_last);
+    }
+
+    #[test]
     fn heads_count_and_bodies_and_upgraded_streams_do_not() {
         let meter = Meter::new(1 << 20, Arc::default());
         let claimed_after = |bytes: usize| {
@@ -187,12 +203,14 @@ mod tests {
         assert_eq!(claimed_after(0), None);
         assert_eq!(claimed_after(100), Some(ORDINARY_COST));
         assert_eq!(claimed_after(9900), Some(20_000));
-        let first = meter.begin_exchange();
+        let first = meter.begin_exchange(&Uri::default(), &HeaderMap::new());
         assert!(!first.is_last);
         assert_eq!(claimed_after(100_000), None);
         drop(first);
         assert_eq!(claimed_after(100_000), Some(200_000));
-        let second = meter.begin_exchange();
+        let mut headers = HeaderMap::new();
+        headers.insert("cookie", "x".repeat(99_000).parse().expect("a value"));
+        let second = meter.begin_exchange(&Uri::default(), &headers);
         assert!(second.is_last);
         second.upgrade();
         drop(second);
