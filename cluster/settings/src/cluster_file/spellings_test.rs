@@ -144,6 +144,10 @@ fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record
             if Kind::of(flag) == Kind::Secret {
                 expected.values.take(name);
             }
+            if name == "data-dir" {
+                // A record that lies elsewhere than it says was moved, and follows its directory.
+                expected.values.set(name, Kind::Directory, root.display());
+            }
             let recorded = Record::of_directory(root)?.expect("written");
             assert_eq!(recorded.values.0.get(name), expected.values.0.get(name), "{name}");
         }
