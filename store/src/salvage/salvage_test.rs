@@ -164,7 +164,12 @@ async fn a_start_finishes_an_interrupted_salvage() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_with_peers_is_never_changed() {
     let mut cluster =
-        peer::testing::TestCluster::start(3, peer::testing::Transport::unix(), true).await;
+        peer::testing::TestCluster::prepare(3, peer::testing::Transport::unix(), true).await;
+    // Without syncs, damage in the last group passes for a torn write.
+    for member in &mut cluster.members {
+        member.config.fsync = true;
+    }
+    cluster.open_all().await;
     let leader = cluster.store(cluster.leader().await);
     leader.put(put("key00", "v")).await.expect("it is written");
     let dir = leader.config.data_dir.clone().expect("it is on disk");

@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::any::load_any;
-use super::snapshot_test::{open, put, save_as, take_snapshot};
+use super::snapshot_test::{open, put, save_as};
 use super::*;
 use crate::open_error::WAY_OUT;
 use crate::scratch::in_memory;
@@ -22,7 +22,8 @@ async fn member(keys: usize, size: usize) -> (tempfile::TempDir, PathBuf) {
     for at in 0..keys {
         put(&store, &format!("key{at}"), &"v".repeat(size)).await;
     }
-    take_snapshot(&store).await;
+    // With the earlier entries still in the log, a start would rebuild the snapshot from them.
+    store.defragment().await.expect("a snapshot replaces the log");
     put(&store, "later", "x").await;
     store.shutdown().await;
     let file = only_file(&dir.path().join("store/snap"));
@@ -141,7 +142,10 @@ async fn the_wrong_snapshot_is_refused() {
     std::fs::remove_dir_all(data_dir.join("sled")).expect("it is removed");
     let renamed = file.with_file_name(format!("{:016x}.snap", 0x1234));
     std::fs::write(&renamed, &whole).expect("the file is written");
-    assert_refused(opened(&data_dir).await, &renamed, "under another name");
+    let error = opened(&data_dir).await.expect_err("its name promises more").to_string();
+    for part in [renamed.to_str().expect("text"), "at offset", "coracle salvage"] {
+        assert!(error.contains(part), "{error}");
+    }
     std::fs::remove_file(&renamed).expect("the file is removed");
     let error = opened(&data_dir).await.expect_err("it is missing");
     assert!(matches!(error, OpenError::MissingSnapshot { .. }), "{error}");
