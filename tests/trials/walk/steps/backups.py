@@ -8,6 +8,7 @@ from pathlib import Path
 from lab import until
 
 from ..check import await_mount_failure, check, condemn
+from ..cluster import Cluster
 from ..judge import judge_repository
 from ..model import Fate
 from ..servers import Servers
@@ -39,7 +40,10 @@ def _listed(world: World, repository: Path) -> dict[str, int]:
 
 def extend_line(world: World) -> None:
     """The original and its copies share one repository."""
-    cluster = world.dice.choice([world.original, world.copy])
+    back_up_to_line(world, world.dice.choice([world.original, world.copy]))
+
+
+def back_up_to_line(world: World, cluster: Cluster) -> None:
     cluster.coracle("backup", f"--repository={world.repository}", f"--keep={KEEP}")
     listed = _listed(world, world.repository)
     cluster.line = [*cluster.line, max(listed)][-KEEP:]

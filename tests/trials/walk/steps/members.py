@@ -9,6 +9,7 @@ from ..cluster import Cluster
 from ..model import Fate
 from ..servers import Servers
 from ..world import World
+from .backups import back_up_to_line
 
 DEFAULT = "/api/v1/namespaces/default"
 # Each attempt fails only if the store has dropped the entry within a moment, as it does after a key rotation.
@@ -101,8 +102,12 @@ def remove_server(world: World) -> None:
 
 
 def replace_server(world: World) -> None:
-    """The database's server joins with a new directory, and its volume follows as the manual says."""
+    """The database's server joins with a new directory, and its volume follows as the manual says.
+
+    The new directory goes on with the line of backups, which knows it by the store that it has joined.
+    """
     servers = _servers(world)
+    back_up_to_line(world, servers)
     (volume,) = servers.first.path.glob("volumes/pvc-*")
     servers.expect_stop(Fate.SAVED)
     servers.coracle("down")
@@ -110,3 +115,4 @@ def replace_server(world: World) -> None:
     servers.first.leave_notes()
     servers.coracle("image", "import", world.machine.images)
     world.machine.run("mv", volume, f"{servers.first.path}/volumes/")
+    back_up_to_line(world, servers)
