@@ -105,6 +105,13 @@ fn published_ports_pass_on_the_real_client_and_leave_no_rule() {
     client.send_to(b"?", format!("{HOST_ADDRESS}:8053")).expect("sent");
     let (_, from) = server.recv_from(&mut [0]).expect("a datagram");
     assert_eq!(from.ip().to_string(), VISITOR);
+    client.connect(format!("{HOST_ADDRESS}:8053")).expect("a route");
+    client.set_read_timeout(Some(Duration::from_secs(60))).expect("a socket");
+    let reply = || {
+        server.send_to(b"!", from).expect("sent");
+        client.recv(&mut [0]).expect("the reply");
+    };
+    reply();
     await_status(&visitor, 8081, "/", 200);
 
     assert_eq!(cluster.stop().code, Some(0));

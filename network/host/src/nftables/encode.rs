@@ -180,6 +180,24 @@ impl List {
                     it.string(1, set).numbers(3, &[1, REGISTER]).bytes(6, &timeout)
                 })
             }
+            // As above, and 5: register of the address, which is loaded behind the key.
+            Term::RememberAddress { map, key, side, seconds } => {
+                let timeout = (u64::from(*seconds) * 1000).to_be_bytes();
+                let words: u32 = key.iter().map(|field| field.length(family).div_ceil(4)).sum();
+                let fields = [&key[..], &[Field::Address(*side)]].concat();
+                self.key(&fields).expression("dynset", |it| {
+                    it.string(1, map)
+                        .numbers(3, &[1, REGISTER, REGISTER + words])
+                        .bytes(6, &timeout)
+                })
+            }
+            // 2: header, offset, length, register, kind and offset of the checksum, also the transport's checksum.
+            Term::ReplaceSourceByMap(key, map) => {
+                let found = self.key(key).lookup(map, |it| it.big(3, REGISTER));
+                found.expression("payload", |it| {
+                    it.numbers(2, &[NETWORK_HEADER, 12, 4, REGISTER, 1, 10, 1])
+                })
+            }
             Term::ClampSegments => self.clamp_segments(),
             Term::Dnat(to) => self
                 .immediate(REGISTER, &octets(to.ip()))
@@ -243,6 +261,7 @@ impl List {
                 Field::HeaderProtocol => {
                     self.simple("payload", &[to, NETWORK_HEADER, family.either(9, 6), length])
                 }
+                Field::SourcePort => self.simple("payload", &[to, TRANSPORT_HEADER, 0, length]),
                 Field::Port => self.simple("payload", &[to, TRANSPORT_HEADER, 2, length]),
                 Field::Protocol => self.simple("meta", &[to, META_L4PROTO]),
                 Field::Random { modulus, offset } => {

@@ -49,6 +49,8 @@ pub enum Field {
     Protocol,
     /// `ip protocol` or `ip6 nexthdr`
     HeaderProtocol,
+    /// `th sport`
+    SourcePort,
     /// `th dport`
     Port,
     /// `numgen random mod MODULUS offset OFFSET`, in the host's byte order.
@@ -137,6 +139,15 @@ pub enum Term {
         set: String,
         seconds: u32,
     },
+    /// `update @MAP { KEY timeout SECONDS : ip saddr }`, or with `ip daddr`. A known key keeps its address.
+    RememberAddress {
+        map: String,
+        key: Vec<Field>,
+        side: Side,
+        seconds: u32,
+    },
+    /// `ip saddr set KEY map @MAP`, for IPv4. Recent kernels refuse it in a user namespace.
+    ReplaceSourceByMap(Vec<Field>, String),
     /// `tcp flags syn tcp option maxseg size set rt mtu`, which only ever lowers the size.
     ClampSegments,
     Dnat(SocketAddr),
@@ -204,7 +215,7 @@ impl Field {
         match self {
             Self::Address(_) => family.either(4, 16),
             Self::Protocol | Self::HeaderProtocol => 1,
-            Self::Port => 2,
+            Self::SourcePort | Self::Port => 2,
             Self::Random { .. } => 4,
         }
     }

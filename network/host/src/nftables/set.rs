@@ -29,6 +29,8 @@ pub enum SetKind {
     Ranges,
     /// Filled by [`super::Term::Remember`], up to this number of elements.
     Recent(u32),
+    /// A map that [`super::Term::RememberAddress`] fills, up to this number of elements.
+    RecentAddresses(u32),
     /// A map to an address and a port.
     Servers,
     Verdicts,
@@ -120,6 +122,7 @@ pub(super) fn declare(set: Message, family: Family, key: &[Field], kind: SetKind
         SetKind::Plain => 0,
         SetKind::Ranges => INTERVAL | CONCATENATED,
         SetKind::Recent(_) => DYNAMIC | TIMEOUT,
+        SetKind::RecentAddresses(_) => MAP | DYNAMIC | TIMEOUT,
         SetKind::Servers | SetKind::Verdicts => MAP,
         SetKind::Literal(_) => ANONYMOUS | CONSTANT,
         SetKind::LiteralRanges => ANONYMOUS | CONSTANT | INTERVAL,
@@ -130,6 +133,9 @@ pub(super) fn declare(set: Message, family: Family, key: &[Field], kind: SetKind
         SetKind::Recent(size) | SetKind::Literal(size) => {
             set.nested(DESCRIPTION, |description| description.big(SIZE, size))
         }
+        SetKind::RecentAddresses(size) => set
+            .numbers(DATA_TYPE, &type_and_length(family, &[Field::Address(super::Side::To)]))
+            .nested(DESCRIPTION, |description| description.big(SIZE, size)),
         SetKind::Ranges => set.nested(DESCRIPTION, |description| {
             let length = |list: Message, field: &Field| {
                 list.nested(ITEM, |item| item.big(VALUE, field.length(family)))
@@ -154,7 +160,7 @@ fn type_and_length(family: Family, fields: &[Field]) -> [u32; 2] {
         Field::Random { .. } => 4,
         Field::Address(_) => family.either(7, 8),
         Field::Protocol | Field::HeaderProtocol => 12,
-        Field::Port => 13,
+        Field::SourcePort | Field::Port => 13,
     };
     let length = match fields {
         [only] => only.length(family),
@@ -174,6 +180,7 @@ fn type_of(family: Family, fields: &[Field]) -> Vec<u8> {
                 (PAYLOAD_EXPRESSION, vec![header, side.either(source, source + 1)])
             }
             Field::HeaderProtocol => (PAYLOAD_EXPRESSION, family.either(vec![12, 9], vec![13, 6])),
+            Field::SourcePort => (PAYLOAD_EXPRESSION, vec![11, 1]),
             Field::Port => (PAYLOAD_EXPRESSION, vec![11, 2]),
             Field::Protocol => (META_EXPRESSION, vec![16]),
             Field::Random { modulus, offset } => (NUMGEN_EXPRESSION, vec![1, modulus, offset]),

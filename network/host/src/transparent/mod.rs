@@ -12,6 +12,7 @@
 mod return_path;
 mod socket;
 mod source;
+mod udp_replies;
 
 pub(crate) use return_path::remove;
 pub use socket::{ignore_relays, tcp_socket, udp_socket};

@@ -7,6 +7,7 @@ use std::io;
 use nix::errno::Errno;
 use nix::libc;
 
+use super::udp_replies;
 use crate::Error;
 use crate::link::{LOOPBACK, Netlink};
 use crate::netlink::{CREATE, EXCLUSIVE, Message, Socket, tolerate};
@@ -55,15 +56,27 @@ pub(crate) fn remove() -> io::Result<()> {
 }
 
 fn write_table() -> io::Result<()> {
+    let mut table = Table::open(Family::Ip, NFT_TABLE)?;
+    stage_marks(&mut table);
+    udp_replies::stage(&mut table);
+    if let Err(error) = table.commit() {
+        // Recent kernels, for example, let no user namespace rewrite packets. TCP and pods need only the marks.
+        stage_marks(&mut table);
+        table.commit()?;
+        tracing::info!(%error, "UDP servers in the node's own network have to answer relayed clients from the address that was asked");
+    }
+    Ok(())
+}
+
+/// Replaces the table's content.
+fn stage_marks(table: &mut Table) {
     let mark_replies = |mark| vec![Term::FlowMarkIs(RELAYED), Term::Reply, Term::ReplaceMark(mark)];
     let mark_flow = vec![Term::MarkIs(RELAYED), Term::ReplaceFlowMark(RELAYED)];
-    let mut table = Table::open(Family::Ip, NFT_TABLE)?;
     table.reset();
     let output = (ChainType::Route, Hook::Output, HOOK_PRIORITY);
     table.add_base_chain("output", output, &[mark_flow, mark_replies(LOCAL)]);
     let prerouting = (ChainType::Filter, Hook::Prerouting, HOOK_PRIORITY);
     table.add_base_chain("prerouting", prerouting, &[mark_replies(ARRIVING)]);
-    table.commit()
 }
 
 /// The requests that add or delete the rules and the route. Numbers are those of `linux/fib_rules.h`.
