@@ -112,8 +112,25 @@ fn published_ports_pass_on_the_real_client_and_leave_no_rule() {
         client.recv(&mut [0]).expect("the reply");
     };
     reply();
+
+    // A VPN starts as with wg-quick, and the open flow has to go on.
+    let vpn = ["not fwmark 51820 table 51820", "table main suppress_prefixlength 0"];
+    ip("route add default dev host0 table 51820");
+    for rule in vpn {
+        ip(&format!("rule add {rule}"));
+    }
+    until("the relay's rules before the VPN's, which keep their order", || {
+        let listed = ip("rule");
+        let places =
+            ["fwmark 0x73", "suppress_prefixlength", "lookup 51820"].map(|text| listed.find(text));
+        if places[0].is_some() && places.is_sorted() { Ok(()) } else { Err(listed) }
+    });
+    reply();
     await_status(&visitor, 8081, "/", 200);
 
     assert_eq!(cluster.stop().code, Some(0));
+    for rule in vpn {
+        ip(&format!("rule delete {rule}"));
+    }
     assert_eq!(ip("rule"), rules);
 }

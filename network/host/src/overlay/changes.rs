@@ -17,8 +17,16 @@ pub struct RouteChanges(AsyncFd<Socket>);
 impl RouteChanges {
     /// Subscribes to the changes from now on.
     pub fn open() -> io::Result<Self> {
-        let (socket, groups) =
-            (Socket::route()?, libc::RTMGRP_IPV4_ROUTE | libc::RTMGRP_IPV6_ROUTE);
+        Self::subscribe(libc::RTMGRP_IPV4_ROUTE | libc::RTMGRP_IPV6_ROUTE)
+    }
+
+    /// Subscribes to the changes of IPv4's routing rules instead.
+    pub(crate) fn open_for_rules() -> io::Result<Self> {
+        Self::subscribe(libc::RTMGRP_IPV4_RULE)
+    }
+
+    fn subscribe(groups: i32) -> io::Result<Self> {
+        let socket = Socket::route()?;
         bind(socket.as_raw_fd(), &NetlinkAddr::new(0, groups.cast_unsigned()))?;
         // SAFETY: a `Socket` keeps its descriptor until it is dropped.
         Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?))

@@ -10,10 +10,12 @@
 //! (`docs/adr/0119-relays-connect-from-the-clients-address.md`).
 
 mod return_path;
+mod routing;
 mod socket;
 mod source;
 mod udp_replies;
 
+pub use return_path::maintain;
 pub(crate) use return_path::remove;
 pub use socket::{ignore_relays, tcp_socket, udp_socket};
 pub use source::{UNKNOWN, reserve, source};

@@ -45,6 +45,7 @@ impl Published {
         balancer.refused = Some(target.ip());
         if self.namespace.is_none() && !node_netns::is_separate() {
             transparent::ignore_relays(&self.socket)?;
+            return self.relay(balancer, |_| transparent::maintain()).await;
         }
         self.relay(balancer, |_| async {}).await
     }
