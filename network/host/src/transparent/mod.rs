@@ -15,7 +15,7 @@ mod socket;
 mod source;
 mod udp_replies;
 
-pub use return_path::maintain;
 pub(crate) use return_path::remove;
+pub use return_path::{is_unsupported, maintain};
 pub use socket::{ignore_relays, tcp_socket, udp_socket};
 pub use source::{UNKNOWN, reserve, source};

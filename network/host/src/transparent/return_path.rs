@@ -5,6 +5,7 @@
 use std::io;
 use std::pin::pin;
 
+use nix::libc;
 use tokio::sync::Notify;
 
 use super::routing::{self, ARRIVING, LOCAL};
@@ -28,6 +29,17 @@ pub(super) fn ensure() -> Result<(), Error> {
         write_table().map_err(Error::io("write the nftables table", NFT_TABLE))?;
     }
     routing::ensure().map_err(Error::io("add", "the routing rules of relays"))
+}
+
+/// Tries to make the rules in the calling thread's namespace. True if the kernel lacks what they need.
+pub fn is_unsupported() -> bool {
+    matches!(ensure(), Err(Error::Io { source, .. }) if is_missing_feature(&source))
+}
+
+/// nf_tables reports an unknown expression as not found, and [`Kernel`] keeps only the kind of that error.
+fn is_missing_feature(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::Unsupported | io::ErrorKind::NotFound)
+        || matches!(error.raw_os_error(), Some(libc::EOPNOTSUPP | libc::EAFNOSUPPORT))
 }
 
 /// Keeps the routing rules of the machine's namespace in their place, so that open connections outlast the start
@@ -85,4 +97,23 @@ fn stage_marks(table: &mut Table) {
     table.add_base_chain("output", output, &[mark_flow, mark_replies(LOCAL)]);
     let prerouting = (ChainType::Filter, Hook::Prerouting, HOOK_PRIORITY);
     table.add_base_chain("prerouting", prerouting, &[mark_replies(ARRIVING)]);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_passing_failure_is_not_taken_for_a_missing_feature() {
+        for (errno, expected) in [
+            (libc::ENOENT, true),
+            (libc::EAFNOSUPPORT, true),
+            (libc::EMFILE, false),
+            (libc::ENOBUFS, false),
+        ] {
+            let error = io::Error::from_raw_os_error(errno);
+            assert_eq!(is_missing_feature(&error), expected, "{error}");
+        }
+        assert!(is_missing_feature(&io::Error::new(io::ErrorKind::NotFound, "no module")));
+    }
 }

@@ -104,8 +104,16 @@ impl Relay {
             Transparency::OtherHosts => {
                 transparent::source(client, protocol).filter(|_| !egress::is_of_host(client.ip()))
             }
-            Transparency::All => transparent::source(client, protocol),
+            Transparency::All => transparent::source(client, protocol)
+                .filter(|source| !self.is_served_as_loopback(*source)),
         }
+    }
+
+    /// True for a program of this machine if the kernel cannot pass on addresses. Other clients are refused then.
+    fn is_served_as_loopback(&self, source: Ipv4Addr) -> bool {
+        egress::is_of_host(source.into())
+            && open_in(self.namespace.as_deref(), || Ok(transparent::is_unsupported()))
+                .unwrap_or(false)
     }
 
     pub fn balancer(&self) -> MutexGuard<'_, Balancer> {
