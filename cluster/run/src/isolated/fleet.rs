@@ -24,7 +24,6 @@ use tokio::sync::watch;
 
 use super::admission::{self, Admission};
 use super::first_node::FirstNode;
-use super::init::Order;
 use super::plan::{self, Entrance, Plan};
 use super::process::{Launch, Process};
 use super::{cgroups, survivor};
@@ -70,8 +69,8 @@ pub struct Running {
 }
 
 impl Running {
-    async fn stop(&self, order: Order) {
-        self.process.stop(order).await;
+    async fn stop(&self) {
+        self.process.stop().await;
         if let Some(ports) = &self.ports {
             ports.stop().await;
         }
@@ -349,16 +348,16 @@ impl Fleet {
     pub async fn halt(&mut self, number: u32) {
         if let Some(node) = self.running.remove(&number) {
             self.publish();
-            node.stop(Order::Stop).await;
+            node.stop().await;
             self.release(number).await;
         }
     }
 
     /// The workers first, while they still reach the API.
-    pub async fn halt_all(&mut self, order: Order) {
+    pub async fn halt_all(&mut self) {
         let workers = self.running.split_off(&(self.roster.control_planes() + 1));
         for nodes in [workers, std::mem::take(&mut self.running)] {
-            join_all(nodes.values().map(|node| node.stop(order))).await;
+            join_all(nodes.values().map(|node| node.stop())).await;
             join_all(nodes.keys().map(|number| self.release(*number))).await;
         }
     }

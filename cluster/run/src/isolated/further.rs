@@ -8,7 +8,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::first_node::{self, FirstNode, Surroundings};
 use super::fleet::{Fleet, Ground};
-use super::init::Order;
 use super::plan::Plan;
 use crate::endpoint::{self, NodeControl, NodeState};
 use crate::node::pod_network::{self, PodNetwork};
@@ -121,7 +120,7 @@ impl FurtherNodes {
     pub async fn stop(self) {
         let Self { mut fleet, orders, .. } = self;
         drop(orders);
-        fleet.halt_all(Order::Stop).await;
+        fleet.halt_all().await;
         if let Ground::FirstNode(first) = &fleet.ground
             && let Some(stage) = first.loopback.get()
         {

@@ -63,7 +63,8 @@ pub(super) enum Order {
     /// The command has started, and is started again if it ends.
     Keep,
     Stop,
-    /// As `Stop`, with the hooks and grace periods of pods.
+    /// As `Stop`, with the hooks and grace periods of pods. Only earlier releases send it: after a crash or a
+    /// rollback, their process adopts a further node that this release has started, and stops it in this way.
     Halt,
 }
 

@@ -21,7 +21,6 @@ use nix::sched::{CloneFlags, unshare};
 use settings::cluster::Settings;
 
 use super::fleet::{Fleet, Ground};
-use super::init::Order;
 use super::plan::{self, Plan};
 use super::ports::Ports;
 use super::{cgroups, choice, machine, root};
@@ -120,7 +119,7 @@ impl Life<'_> {
         stopper.begin();
         stopper.halt_process(&fleet.nodes_to_stop().await, &mut signals).await;
         let stop = async {
-            fleet.halt_all(Order::Stop).await;
+            fleet.halt_all().await;
             parts.stage.stop().await;
             parts.registry.stop().await;
             parts.copy.iter().filter(|_| self.is_temporary()).for_each(KubeconfigCopy::remove);

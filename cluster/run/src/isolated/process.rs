@@ -23,7 +23,7 @@ use super::init::{COMMAND, Order, Spec};
 use super::inside::API_VARIABLE;
 use super::survivor::Survivor;
 
-/// Time for a node to stop in order, after which it is killed. A halt takes up to 70 s by default.
+/// Time for a node to stop in order, after which it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(80);
 /// The kernel holds back a node's end until `coracle node exec` has collected its command, which a suspended one does not.
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -183,11 +183,10 @@ impl Process {
         }
     }
 
-    /// `order` is [`Order::Stop`] or [`Order::Halt`].
-    pub async fn stop(&self, order: Order) {
+    pub async fn stop(&self) {
         let stop = async {
             // It fails for a node that has ended already.
-            let _ = self.order(order).await;
+            let _ = self.order(Order::Stop).await;
             self.ended().await
         };
         if tokio::time::timeout(STOP_TIMEOUT, stop).await.is_err() {
