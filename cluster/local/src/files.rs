@@ -10,6 +10,7 @@ use aws_lc_rs::digest;
 use base::file::{self, Survives};
 pub use base::file::{EXECUTABLE, PRIVATE, optional, parent};
 use data_encoding::HEXLOWER;
+pub use local_volumes::users::is_same;
 
 use crate::janitor::Scratch;
 
@@ -20,13 +21,6 @@ pub fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl FnOnce() -> String + 'a
 
 pub fn open(path: &Path) -> anyhow::Result<File> {
     File::open(path).with_context(cannot("read", path))
-}
-
-/// True if both paths lead to one file or directory.
-pub fn is_same(one: &Path, other: &Path) -> bool {
-    use std::os::unix::fs::MetadataExt;
-    let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
-    identity(one).is_some_and(|one| Some(one) == identity(other))
 }
 
 pub fn private_directory(path: &Path) -> anyhow::Result<()> {

@@ -69,7 +69,8 @@ pub(crate) fn is_held(directory: &Path) -> io::Result<bool> {
     Ok(candidates.iter().any(|user| is_same(&user.join(DIRECTORY), directory)))
 }
 
-pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
+/// True if both paths lead to one file or directory.
+pub fn is_same(one: &Path, other: &Path) -> bool {
     let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
     identity(one).is_some_and(|one| Some(one) == identity(other))
 }
