@@ -123,12 +123,18 @@ fn has_inherited(directory: &Path, volume: &Volume) -> io::Result<bool> {
     Ok(origin.inherited_until.is_some_and(|until| volume.created <= until))
 }
 
-/// Records a [`Location::Borrowed`] on both sides. Idempotent.
+/// Records a [`Location::Borrowed`] on both sides. Fails unless the lender knows of it. Idempotent.
 pub fn borrow(entry: &Path, data: &Path) -> io::Result<()> {
     let directory = parent(entry);
     if parent(data).ends_with(crate::DIRECTORY) || users::is_held(parent(data))? {
-        // A lender's disk that is full or read-only must not stop the pod. Each mount tries again.
-        let _ = users::add(parent(data), parent(directory));
+        users::add(parent(data), parent(directory)).map_err(|error| {
+            io::Error::other(format!(
+                "cannot write {}, which keeps the other cluster's removal from deleting this volume: {error}; make \
+                 it writable, or put a copy of the volume at {}",
+                parent(data).join(users::FILE).display(),
+                entry.display()
+            ))
+        })?;
     }
     fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     match std::os::unix::fs::symlink(data, entry) {
@@ -204,6 +210,11 @@ mod tests {
         let path = lender.join("volumes/pvc-a");
         fs::create_dir_all(&path)?;
         fs::create_dir_all(lender.join("volumes/pvc-b"))?;
+        // Not even root can replace a directory with the list.
+        let list = parent(&path).join(users::FILE);
+        fs::create_dir(&list)?;
+        assert!(borrow(&entry, &path).is_err() && !entry.exists());
+        fs::remove_dir(list)?;
         borrow(&entry, &path)?;
         borrow(&entry, &path)?;
         assert_eq!(borrowed(parent(&entry))?, [(entry.clone(), path.clone())]);

@@ -105,10 +105,19 @@ pub fn take(data_dir: &Path, mut disks: Vec<PathBuf>) -> anyhow::Result<()> {
                 );
             }
         }
-        // A cluster has to start on a full disk too.
-        if let Err(error) = users::add(disk, data_dir) {
-            tracing::warn!(%error, "cannot write {}", disk.join(users::FILE).display());
+        let Err(error) = users::add(disk, data_dir) else { continue };
+        let list = disk.join(users::FILE);
+        let around = files::parent(disk);
+        if data_dir::exists(around) && !files::is_same(around, data_dir) {
+            bail!(
+                "cannot write {}, which keeps the removal of {} from deleting this cluster's volumes: {error}; make \
+                 it writable",
+                list.display(),
+                around.display()
+            );
         }
+        // No removal deletes from such a disk, and a cluster has to start on a full one too.
+        tracing::warn!(%error, "cannot write {}", list.display());
     }
     Ok(())
 }
@@ -145,5 +154,18 @@ mod tests {
         assert!(start("copy", "a").is_err_and(|error| error.to_string().contains("/moved,")));
         fs::remove_dir_all(root.path().join("moved"))?;
         start("copy", "a")
+    }
+
+    #[test]
+    fn only_a_disk_in_another_data_directory_needs_its_list() -> anyhow::Result<()> {
+        let user = tempfile::tempdir()?;
+        let lender = tempfile::tempdir()?;
+        let disk = Entry::Volumes.at(lender.path());
+        // Not even root can replace a directory with the list.
+        fs::create_dir_all(disk.join(users::FILE))?;
+        take(user.path(), vec![disk.clone()])?;
+        data_dir::mark(lender.path())?;
+        assert!(take(user.path(), vec![disk]).is_err());
+        Ok(())
     }
 }
