@@ -2,6 +2,7 @@
 //!
 //! Each step can be repeated, and the [`Origin`] is written last.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -59,21 +60,37 @@ fn remove_originals_links(path: &Path) -> anyhow::Result<()> {
     links.iter().try_for_each(|link| fs::remove_file(link).with_context(cannot("remove", link)))
 }
 
-/// Under earlier releases, the pods of a copied agent went on in the original's volumes. The copied ones are stale.
+/// Under earlier releases, the pods of a copied agent went on in the original's volumes. A copied one is stale unless
+/// a later pod has taken it.
 fn keep_data_in_use(path: &Path) -> anyhow::Result<()> {
     let directory = Entry::Volumes.at(path);
     let replaced = directory.join(format!("replaced-{}", output::stamp()));
-    for data in pod_links(path).iter().filter_map(|link| link.canonicalize().ok()) {
+    let in_use: BTreeSet<PathBuf> =
+        pod_links(path).iter().filter_map(|link| link.canonicalize().ok()).collect();
+    for data in &in_use {
         let Some(name) = data.file_name() else { continue };
         let entry = directory.join(name);
-        if entry.is_dir() && !files::is_same(&entry, &data) {
-            files::rename(&entry, &replaced.join(name))?;
-            local_volumes::borrow(&entry, &data).with_context(cannot("create", &entry))?;
+        if !entry.is_dir() || files::is_same(&entry, data) {
+            continue;
+        }
+        if in_use.iter().any(|used| files::is_same(used, &entry)) {
             tracing::warn!(
-                "pods go on using {}; the unused copy of that volume is in {} now",
-                data.display(),
-                replaced.display()
+                "pods use two copies of one volume: each container gets {} at its next start; copy what you need \
+                 from {} before you remove that directory's cluster",
+                entry.display(),
+                data.display()
             );
+            continue;
+        }
+        files::rename(&entry, &replaced.join(name))?;
+        tracing::warn!(
+            "pods go on using {}; the unused copy of that volume is in {} now",
+            data.display(),
+            replaced.display()
+        );
+        // The kubelet tries again, and mounts nothing until it succeeds. The other volumes must not stay stale.
+        if let Err(error) = local_volumes::borrow(&entry, data) {
+            tracing::warn!(%error, "cannot create {}", entry.display());
         }
     }
     Ok(())
@@ -115,6 +132,12 @@ mod tests {
         let entry = agent.join("volumes/pvc-a");
         [&data, &links, &entry].into_iter().try_for_each(fs::create_dir_all)?;
         symlink(&data, links.join("data"))?;
+        symlink(&entry, links.join("own"))?;
+        fs::remove_file(agent.join(Origin::FILE))?;
+        claim(&agent)?;
+        assert!(entry.is_dir() && !entry.is_symlink(), "a pod uses the own copy too");
+
+        fs::remove_file(links.join("own"))?;
         fs::remove_file(agent.join(Origin::FILE))?;
         claim(&agent)?;
         assert!(files::is_same(&entry, &data));
