@@ -50,6 +50,7 @@ pub fn claim(path: &Path) -> anyhow::Result<File> {
             path.display()
         );
     }
+    origin::refuse_second_member(path)?;
     let lock = hold(path)?;
     mark(path)?;
     // A cluster has to start on a full disk too.

@@ -17,6 +17,25 @@ pub(super) fn record(path: &Path) -> anyhow::Result<()> {
     files::write(&Entry::Origin.at(path), files::PRIVATE, (output::stamp() + &place).as_bytes())
 }
 
+/// Refuses the copy of a running member, since the other hosts would take the two for one.
+pub(super) fn refuse_second_member(path: &Path) -> anyhow::Result<()> {
+    let Some(original) = original(path) else { return Ok(()) };
+    // A further node is copied with its whole cluster.
+    let is_further_node = files::parent(path).ends_with(Entry::Nodes.name())
+        && super::exists(files::parent(files::parent(path)));
+    if is_further_node || super::holder(&original).is_none() {
+        return Ok(());
+    }
+    anyhow::ensure!(
+        !super::is_member(path)? && !Entry::Witness.at(path).exists(),
+        "{} is a copy of {}, which runs as a member of a cluster of several hosts; to replace that directory, stop \
+         it with `coracle down` and copy it again. For a second cluster, restore a backup",
+        path.display(),
+        original.display()
+    );
+    Ok(())
+}
+
 /// True for a copy that has never been started, while its original exists.
 pub fn is_copy(path: &Path) -> bool {
     original(path).is_some()
@@ -37,4 +56,37 @@ pub(super) fn is_in_place(path: &Path) -> bool {
 
 fn read(path: &Path) -> Option<String> {
     fs::read_to_string(Entry::Origin.at(path)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data_dir::{claim, mark};
+
+    #[test]
+    fn only_the_copy_of_a_running_member_is_refused() -> anyhow::Result<()> {
+        for (role, place, is_running, is_refused) in [
+            (Entry::Kubeconfig, "copy", true, false),
+            (Entry::AgentKubeconfig, "copy", true, true),
+            (Entry::Witness, "copy", true, true),
+            (Entry::AgentKubeconfig, "copy", false, false),
+            (Entry::AgentKubeconfig, "nodes/node-2", true, false),
+        ] {
+            let original = tempfile::tempdir()?;
+            let lock = claim(original.path())?;
+            if !is_running {
+                lock.unlock()?;
+            }
+            let root = tempfile::tempdir()?;
+            let copy = root.path().join(place);
+            fs::create_dir_all(&copy)?;
+            mark(root.path())?;
+            mark(&copy)?;
+            fs::copy(Entry::Origin.at(original.path()), Entry::Origin.at(&copy))?;
+            fs::write(role.at(&copy), "")?;
+            assert_eq!(claim(&copy).is_err(), is_refused, "{role:?} {place} {is_running}");
+            assert_eq!(is_copy(&copy), is_refused, "a refused copy stays one");
+        }
+        Ok(())
+    }
 }
