@@ -191,6 +191,40 @@ fn a_copy_leaves_the_original_alone_and_a_moved_directory_cleans_up() {
 }
 
 #[test]
+fn the_copy_of_a_running_cluster_runs_its_own_pods() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d --cluster first");
+    run_pod(
+        &shell,
+        r#"--override-type strategic --overrides '{"spec": {"volumes": [{"name": "d", "emptyDir": {}}],
+            "containers": [{"name": "web", "volumeMounts": [{"name": "d", "mountPath": "/d", "subPath": "part"}]}]}}'"#,
+    );
+    let context = shell.ok("kubectl config current-context");
+    let in_original = format!("kubectl --context {context} exec web --");
+    // The second file would go with its container.
+    eventually("exec", || shell.run(&format!("{in_original} touch /d/file /mark")).succeeded());
+    let original = shell.home().join("clusters/first/data");
+    let tag = tag(&original).expect("it has a pod network");
+    let traces = || {
+        let mut traces = leftovers(&original, &tag);
+        traces.retain(|trace| !trace.starts_with("process") && !trace.starts_with("rule"));
+        (traces, shims(&original))
+    };
+    let before = traces();
+    // The pause stands for a snapshot of the file system.
+    shell.ok("pid=$(cat clusters/first/data/lock); trap 'kill -CONT $pid' EXIT; kill -STOP $pid
+        cp -a clusters/first clusters/second; cp -a clusters/first clusters/third");
+    shell.ok("coracle down --cluster second; coracle start second");
+    eventually("the copy's pod", || shell.run("kubectl exec web -- rm /d/file").succeeded());
+    shell.ok("coracle down --cluster second; coracle rm second");
+    assert_eq!(traces(), before);
+    shell.ok(&format!("{in_original} cat /d/file /mark"));
+
+    shell.ok("coracle down --cluster first; coracle start third");
+    shell.refuses(&format!("kubectl --context {context} get pods"), "refused");
+}
+
+#[test]
 fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere() {
     let shell = Shell::new();
     shell.ok(&format!("{UP}; kubectl config set-context --current --namespace chosen"));

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
 use local::exit::Usage;
-use local::files;
+use local::{data_dir, files};
 use settings::kinds::Kind;
 use settings::{Record, Recorded, Role, Values};
 
@@ -109,7 +109,9 @@ impl Cluster {
     pub(super) fn record_with(&self, values: Values, saved: &Saved) -> anyhow::Result<Record> {
         let mut record = Record { role: Role::Up, values };
         let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
-        let last = Some(saved.port).filter(|port| *port != 0).filter(is_free);
+        // A copy has the keys of its original, whose context would lead to it on the same port.
+        let is_originals = self.has_own_directory() && data_dir::is_copy(&self.local.data_dir);
+        let last = Some(saved.port).filter(|port| *port != 0 && !is_originals).filter(is_free);
         let any = self.has_own_directory().then_some(0);
         let of_store = if record.external_etcd()?.is_some() { None } else { any };
         for (name, port) in

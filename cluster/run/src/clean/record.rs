@@ -117,8 +117,7 @@ pub async fn hold(tag: &str, record: &Record) -> anyhow::Result<()> {
         _ => "another process".to_owned(),
     };
     bail!(
-        "the pod network {tag} of {} is in use by {holder}; stop that process, or, if this directory is a \
-         copy, remove network.json and sandboxes from it",
+        "the pod network {tag} of {} is in use by {holder}; stop that process",
         record.runtime_dir.display()
     )
 }

@@ -62,7 +62,7 @@ pub async fn remove_cluster(cluster: &Cluster) -> anyhow::Result<Removal> {
 /// Removes what a cluster has in the kernel. Where its data is still there, its pods get their stop signals.
 /// The caller keeps the cluster from starting meanwhile.
 pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow::Result<Removal> {
-    let network = runtime_dir.and_then(|dir| PodNetwork::read(dir).transpose());
+    let network = runtime_dir.and_then(|dir| PodNetwork::read_file(dir).transpose());
     let (network, runtime_dir) = match network {
         Some(Ok(network)) if network.names() == *names => (Some(network), runtime_dir),
         // By now the directory is another cluster's.
@@ -133,7 +133,10 @@ async fn remove_pods(
 pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
     let current = PodNetwork::read(runtime_dir).ok().flatten();
     let mut found: Vec<Names> = current.iter().map(PodNetwork::names).collect();
-    found.retain(|names| !is_copied(names, runtime_dir));
+    // A copy that has never run has nothing on the host, even if a link leads it to the original's runtime directory.
+    if data_dir::is_copy(files::parent(runtime_dir)) {
+        found.clear();
+    }
     for tag in record::tags() {
         let names = Names::of(&tag);
         // A container that shares the records has other directories under the same paths.
@@ -146,14 +149,6 @@ pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
         }
     }
     found
-}
-
-/// True if another directory has this tag too, and was the last to run with it.
-fn is_copied(names: &Names, runtime_dir: &Path) -> bool {
-    match record::read(names.tag()).map(|record| record.runtime_dir) {
-        Some(last) => !files::is_same(&last, runtime_dir) && PodNetwork::is_in(&last, names),
-        None => data_dir::is_copy(files::parent(runtime_dir)),
-    }
 }
 
 /// Removes a temporary cluster whose process has ended: its traces, its directory, and its kubeconfig in the

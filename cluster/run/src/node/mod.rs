@@ -1,6 +1,7 @@
 //! The pieces of a node that `up` shares with a kubelet that runs alone: runtime, pod network and Services.
 
 pub mod cni_watch;
+mod copied;
 mod cri;
 pub mod dns_service;
 pub mod exposure;

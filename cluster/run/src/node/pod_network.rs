@@ -16,6 +16,7 @@ use network::{Names, forwarding, ipv6, node_netns};
 use serde::{Deserialize, Serialize};
 use settings::node::network::{AssignedRanges, NetworkOptions};
 
+use super::copied;
 use crate::clean;
 use crate::host::lock::HostLock;
 use crate::stop::Grace;
@@ -44,7 +45,7 @@ pub fn has_pod_network(runtime_dir: &Path) -> bool {
 impl PodNetwork {
     /// Returns the network of a data directory, with its bridge up.
     ///
-    /// Chooses a new range if the persisted one was taken while the cluster was down.
+    /// Chooses a new range if the persisted one was taken while the cluster was down, and a new tag for a copy.
     pub async fn claim(
         runtime_dir: &Path,
         assigned: &AssignedRanges,
@@ -56,7 +57,13 @@ impl PodNetwork {
         if options.no_firewall_rules {
             network::firewall::forbid_admission();
         }
-        let kept = Self::read(runtime_dir)?;
+        let mut kept = Self::read_file(runtime_dir)?;
+        let mut inherited = None;
+        if let Some(network) = &kept
+            && copied::discard_pods(network, assigned)?
+        {
+            inherited = kept.take();
+        }
         let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
         let locked = tokio::task::spawn_blocking(move || {
             let lock = HostLock::take()?;
@@ -78,9 +85,14 @@ impl PodNetwork {
             Some(kept) => kept.foreign_routes().await?,
             None => routes().await?,
         };
-        let (cluster_cidr, pod_cidr) = Choice(assigned).choose(kept.as_ref(), &routes)?;
-        let cluster_id = kept.as_ref().map_or_else(new_id, |kept| kept.cluster_id.clone());
-        let ipv6 = Choice(assigned).choose_ipv6(kept.as_ref(), (cluster_cidr, pod_cidr))?;
+        // A copy that replaces its original keeps the addresses.
+        let former = kept.as_ref().or(inherited.as_ref().filter(|one| one.is_free(&routes)));
+        let (cluster_cidr, pod_cidr) = Choice(assigned).choose(former, &routes)?;
+        let cluster_id = match &kept {
+            Some(kept) => kept.cluster_id.clone(),
+            None => new_id(inherited.as_ref()),
+        };
+        let ipv6 = Choice(assigned).choose_ipv6(former, (cluster_cidr, pod_cidr))?;
         let chosen =
             Self { cluster_id, cluster_cidr, pod_cidr, ipv6, directory: runtime_dir.to_owned() };
         if kept.is_none() {
@@ -127,8 +139,13 @@ impl PodNetwork {
         Ok(chosen)
     }
 
-    /// The network of a runtime directory, if it has one.
+    /// The network of a runtime directory, if it has one of its own. A copy has none until it runs containers.
     pub fn read(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
+        Ok(Self::read_file(runtime_dir)?.filter(|network| copied::original(network).is_none()))
+    }
+
+    /// The content of a runtime directory's file, whose tag may be another directory's.
+    pub fn read_file(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
         let path = runtime_dir.join(FILE);
         let placed = |read| Some(Self { directory: runtime_dir.to_owned(), ..read });
         match std::fs::read(&path) {
@@ -145,7 +162,7 @@ impl PodNetwork {
 
     /// True if a start with this runtime directory may continue with the network of `names`.
     pub fn is_in(runtime_dir: &Path, names: &Names) -> bool {
-        match Self::read(runtime_dir) {
+        match Self::read_file(runtime_dir) {
             Ok(network) => network.is_some_and(|network| network.names() == *names),
             // Damaged or unreadable: its owner decides.
             Err(_) => true,
@@ -176,6 +193,11 @@ impl PodNetwork {
         Ok(routes)
     }
 
+    /// True unless one of `routes` takes its range. A wider route, as a VPN brings, is no reason to leave it.
+    fn is_free(&self, routes: &[Ipv4Net]) -> bool {
+        !clashes(&self.cluster_cidr, &near(self.pod_cidr, routes))
+    }
+
     async fn has_bridge(&self) -> anyhow::Result<bool> {
         Ok(network::leftovers(&self.names()).await?.links.contains(&self.names().bridge()))
     }
@@ -199,10 +221,10 @@ impl PodNetwork {
     }
 }
 
-fn new_id() -> String {
+fn new_id(inherited: Option<&PodNetwork>) -> String {
     loop {
         let id = format!("{:04x}", rand::random::<u16>());
-        if !clean::has_record(&id) {
+        if !clean::has_record(&id) && inherited.is_none_or(|network| network.cluster_id != id) {
             return id;
         }
     }
@@ -264,10 +286,7 @@ impl Choice<'_> {
             return Ok((known.find(|cluster| cluster.contains(&own)).unwrap_or(around), own));
         }
         let flag = self.0.cluster.filter(|_| self.0.own.is_none());
-        // A wider route, as a VPN brings, is no reason to leave it.
-        if let Some(kept) =
-            kept.filter(|kept| !clashes(&kept.cluster_cidr, &near(kept.pod_cidr, routes)))
-        {
+        if let Some(kept) = kept.filter(|kept| kept.is_free(routes)) {
             anyhow::ensure!(
                 flag.is_none_or(|flag| flag == kept.ranges()),
                 "this cluster's pods have {}, a /{} for each node: leave out --cluster-cidr, or use another --data-dir",

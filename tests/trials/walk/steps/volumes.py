@@ -18,13 +18,12 @@ def move(world: World) -> None:
 
 
 def clone(world: World) -> None:
-    """The new copy comes from `cp`. Its start would be refused with the pod network of the original."""
+    """The new copy comes from `cp`, and starts before or after its original. Only root reads all files of pods."""
     world.copy = world.succeed(world.copy, world.original.model)
     world.original.stop()
     run("cp", "--archive", world.original.first.path.parent, world.copy.first.path.parent)
-    (world.copy.first.path / "runtime/network.json").unlink(missing_ok=True)
-    world.original.start()
-    world.copy.start()
+    for cluster in world.dice.sample([world.original, world.copy], 2):
+        cluster.start()
 
 
 def lose_volume(world: World) -> None:
