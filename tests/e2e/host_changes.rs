@@ -281,6 +281,16 @@ fn follows_its_directory(up: &Up) {
         let mut entries = fs::read_dir(cluster.data_dir.join("volumes")).expect("there");
         entries.all(|entry| entry.expect("readable").file_name() == ".bin")
     });
+    shows(&cluster, "pv", "{.items[*].metadata.name}", "");
+    cluster.stop().ok();
+    let new = cluster.data_dir.with_file_name("with-bin");
+    fs::rename(&cluster.data_dir, &new).expect("moved");
+    cluster.data_dir = new;
+    cluster.restart();
+    run(coracle().args(["undo", "pvc/data", "--yes", "--data-dir"]).arg(&cluster.data_dir), "")
+        .ok();
+    create_pod(&cluster);
+    in_pod(&cluster, "cat /data/file", "kept");
 }
 
 #[test]

@@ -91,6 +91,55 @@ fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_n
     shell.ok("coracle down");
 }
 
+/// A pod and its claim at /d, both called NAME.
+const DATABASE: &str = "---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: NAME},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: NAME}, spec: {
+  containers: [{name: c, image: coracle/hello:1, volumeMounts: [{name: d, mountPath: /d}]}],
+  volumes: [{name: d, persistentVolumeClaim: {claimName: NAME}}]}}";
+
+#[test]
+fn volumes_on_a_disk_outlast_a_restore_and_an_import() {
+    let shell = Shell::new().with_data_dir("data");
+    let kubectl = "kubectl --kubeconfig data/admin.kubeconfig";
+    let create = |name: &str| {
+        shell.ok(&format!("echo '{}' | {kubectl} create -f -", DATABASE.replace("NAME", name)))
+    };
+    let exec = |words: &str| {
+        eventually(words, || shell.run(&format!("{kubectl} exec {words}")).succeeded());
+    };
+    let flags = "--runtime containers --node-name one --cluster-cidr 10.244.0.0/16";
+    let with_disk = format!("{flags} --encrypt-secrets --volumes-dir disk");
+    start(&shell, &with_disk);
+    create("old");
+    exec("old -- touch /d/saved");
+    shell.ok("coracle backup file --volumes");
+    exec("old -- mv /d/saved /d/newer");
+
+    let said = shell.ok("coracle restore file --data-dir copy 2>&1");
+    assert!(said.contains("disk is left out of the settings"), "{said}");
+    assert_eq!(shell.ok("ls copy/volumes/pvc-*"), "saved");
+    let said = shell.ok("coracle down; rm -r data log; coracle restore file");
+    let (_, restored) = said.split_once("start it with: coracle server").expect("a command");
+    start(&shell, restored.lines().next().expect("its flags"));
+    exec("old -- cat /d/newer");
+
+    shell.ok("mkdir -p host/etc/kubernetes/manifests; coracle export out; cp -a out/pki host");
+    shell.ok("coracle rm; rm -r data");
+    fs::write(shell.home().join("host/etc/kubernetes/manifests/kube-apiserver.yaml"), API)
+        .expect("written");
+    shell.ok(&format!(
+        "coracle import --from kubeadm --root host --without tracing-config-file --snapshot out/etcd.db -- {flags}"
+    ));
+    create("new");
+    exec("old -- cat /d/newer");
+    exec("new -- touch /d/added");
+    let listed = shell.ok("coracle backup imported --volumes; coracle down; tar tf imported");
+    assert!(listed.contains("/newer") && listed.contains("/added"), "{listed}");
+}
+
 #[test]
 fn k3s_file_brings_a_folder_that_is_pruned_and_scheduled_backups() {
     let shell = Shell::new().with_data_dir("data");
