@@ -43,6 +43,8 @@ pub struct Config {
     pub advertise: SocketAddr,
     /// True if other apiservers may use the store. [`Peers`](crate::Peers) keeps the endpoints then.
     pub shares_store: bool,
+    /// The name in [`crate::ROSTER`] of a server that agrees on its encryption keys with the others there.
+    pub server_name: Option<String>,
     /// Client certificate for requests to kubelets; without it logs cannot be read.
     pub kubelet_client_tls: Option<LiveClient>,
     /// Client certificate by which aggregated APIs know their front proxy. Each APIService says whom to trust.
@@ -90,6 +92,7 @@ impl Config {
             node_ports: DEFAULT_NODE_PORTS,
             advertise,
             shares_store: false,
+            server_name: None,
             kubelet_client_tls: None,
             proxy_client_tls: None,
             token_keys: None,

@@ -80,7 +80,7 @@ pub use cache::ReflectorError;
 pub use chain::RecordedPath;
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
-pub use encryption::{REWRITE_DONE, REWRITE_KEY, is_encrypted};
+pub use encryption::{KEY_REPORTS, REWRITE_DONE, REWRITE_KEY, ROSTER, is_encrypted};
 pub use journal::{FreeSpace, ROOT as JOURNAL_ROOT, Settings as JournalSettings};
 pub use kinds::service::{BadRanges, ServiceRanges};
 pub use listener::serve_within;

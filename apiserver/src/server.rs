@@ -22,7 +22,7 @@ use crate::chain::{RecordedPath, audited, for_administrators, handle};
 use crate::compaction;
 use crate::config::Config;
 use crate::definitions::Definitions;
-use crate::encryption::{Encrypted, find_undecryptable};
+use crate::encryption::{ChangeError, Encrypted, Rotation, Servers, find_undecryptable};
 use crate::flow_control::FlowControl;
 use crate::intercept::Interception;
 use crate::journal::Journal;
@@ -45,9 +45,12 @@ pub enum Error {
     NotLoopback,
     #[error(
         "{key} was written by the encryption provider {provider}, whose key is missing; restore the file \
-         of --encryption-provider-config, or pki/encryption.yaml of `coracle up --encrypt-secrets`"
+         of --encryption-provider-config, or pki/encryption.yaml of `coracle up --encrypt-secrets`, whose \
+         last working content is in pki/encryption.yaml.last-good"
     )]
     Undecryptable { key: String, provider: String },
+    #[error(transparent)]
+    Keys(#[from] ChangeError),
 }
 
 /// A running apiserver: its caches are filled and updated, and the bootstrap objects exist.
@@ -75,6 +78,7 @@ impl ApiServer {
             quota,
             config.sources.clone(),
         ));
+        let servers = config.server_name.map(|own| Servers { store: config.store.clone(), own });
         if let Some(encrypted) = &encrypted {
             config.store = Arc::new(encrypted.clone());
         }
@@ -103,6 +107,9 @@ impl ApiServer {
             None => TokenKeys::generate()?.into(),
         };
         let watcher = registry.reflector.start().await?;
+        // Keys that do not read the store must not write to it, or be reported to the other servers.
+        check_decryptable(&registry).await?;
+        let rotation = Rotation::start(encrypted.clone(), servers, journal.clone()).await?;
         let stopping = CancellationToken::new();
         let tasks = Background::default();
         tasks.spawn(registry.reflector.clone().run(watcher, stopping.clone()));
@@ -164,7 +171,7 @@ impl ApiServer {
         server.tasks.spawn(keep);
         let mut definitions = Definitions::new(registry.clone());
         definitions.serve().await?;
-        server.start_security(encrypted).await?;
+        server.start_security(rotation).await?;
         let (client, outages) = (config.proxy_client_tls, server.state.metrics.outages.clone());
         if let Some(aggregator) = Aggregator::start(registry.clone(), client, outages).await {
             server.tasks.spawn(aggregator.run(stopping.clone()));
@@ -175,16 +182,17 @@ impl ApiServer {
         Ok(server)
     }
 
-    /// Checks that all objects can be decrypted, and starts the tasks that the security settings need.
-    async fn start_security(&self, encrypted: Option<Encrypted>) -> Result<(), Error> {
-        if let Some((key, provider)) = find_undecryptable(&self.state.registry).await {
-            return Err(Error::Undecryptable { key, provider });
+    /// Checks that custom objects can be decrypted too, and starts the tasks that the security settings need.
+    async fn start_security(&self, rotation: Rotation) -> Result<(), Error> {
+        if let Err(error) = check_decryptable(&self.state.registry).await {
+            rotation.abandon().await;
+            return Err(error);
+        }
+        if let Some(encryption) = &self.state.encryption {
+            encryption.save_last_good();
         }
         let stopping = &self.state.stopping;
-        if let Some(encrypted) = encrypted {
-            let keep = encrypted.keep_current(self.state.journal.clone());
-            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(keep));
-        }
+        self.tasks.spawn(stopping.clone().run_until_cancelled_owned(rotation.run()));
         if let Some(audit) = &self.state.gate.audit {
             self.tasks.spawn(audit.clone().run(stopping.clone()));
         }
@@ -204,6 +212,11 @@ impl ApiServer {
     /// The ranges that the cluster was founded with, if the configured ones contradict them.
     pub fn other_service_ranges(&self) -> Option<crate::ServiceRanges> {
         bootstrap::other_ranges(&self.state.registry)
+    }
+
+    /// The reason why a change of the encryption keys is refused or unfinished, with the way out.
+    pub fn encryption_notice(&self) -> Option<String> {
+        self.state.encryption.as_ref()?.notice()
     }
 
     /// The ways to kubelets that their nodes have opened.
@@ -337,6 +350,13 @@ impl ApiServer {
         self.state.stopping.cancel();
         self.tasks.tracker.close();
         self.tasks.tracker.wait().await;
+    }
+}
+
+async fn check_decryptable(registry: &Registry) -> Result<(), Error> {
+    match find_undecryptable(registry).await {
+        Some((key, provider)) => Err(Error::Undecryptable { key, provider }),
+        None => Ok(()),
     }
 }
 

@@ -73,7 +73,7 @@ pub fn parse(yaml: &str) -> Result<Keys, String> {
         let providers = each("providers", entry.providers, |entry| providers(&entry))?;
         Ok((prefixes, providers.into_iter().flatten().collect()))
     })?;
-    Ok(Keys(entries))
+    Ok(Keys { entries, text: yaml.to_owned() })
 }
 
 /// The keys of custom resources that a name stands for.

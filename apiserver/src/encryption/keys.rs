@@ -1,20 +1,27 @@
 //! The choice of a key for a stored value.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use arc_swap::{ArcSwap, ArcSwapOption};
 use async_trait::async_trait;
+use aws_lc_rs::hmac;
+use base::file::{PRIVATE, Survives};
 use bytes::Bytes;
 
 use super::cipher::Cipher;
 use super::configuration::parse;
 use super::kms::{Error, Kms};
+use super::servers::BOOKKEEPING;
+use super::table::{Choice, Table};
 use crate::cache::{Decrypt, Remake};
 use crate::config_file::FileError;
 use crate::config_file::followed::Followed;
 
 /// The start of every encrypted value.
 pub const MARK: &str = "k8s:enc:";
+/// The ID of the provider that stores clear text.
+pub const IDENTITY: &str = "identity";
 
 pub fn is_encrypted(value: &[u8]) -> bool {
     value.starts_with(MARK.as_bytes())
@@ -32,6 +39,21 @@ pub enum Provider {
 }
 
 impl Provider {
+    /// The provider's name for users and other servers. A fingerprint tells two keys of one name apart, and reveals
+    /// no more than a value that the key has encrypted.
+    pub fn id(&self) -> String {
+        let name = |prefix: &str| prefix[MARK.len()..].trim_end_matches(':').to_owned();
+        match self {
+            Self::Identity => IDENTITY.to_owned(),
+            Self::Kms(kms) => name(&kms.prefix),
+            Self::Key { prefix, key, .. } => {
+                let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), prefix.as_bytes());
+                let fingerprint = data_encoding::HEXLOWER.encode(&tag.as_ref()[..6]);
+                format!("{} ({fingerprint})", name(prefix))
+            }
+        }
+    }
+
     async fn seal(&self, place: &[u8], plain: &Bytes) -> Result<Bytes, Error> {
         Ok(match self {
             Self::Identity => plain.clone(),
@@ -75,19 +97,30 @@ impl Provider {
     }
 }
 
-/// Prefixes of the store's keys, with their providers.
-pub struct Keys(pub Vec<(Vec<String>, Vec<Provider>)>);
+#[derive(Default)]
+pub struct Keys {
+    /// Prefixes of the store's keys, with their providers.
+    pub entries: Vec<(Vec<String>, Vec<Provider>)>,
+    /// The content of the file.
+    pub text: String,
+}
 
 impl Keys {
+    pub fn prefixes(&self) -> impl Iterator<Item = &String> {
+        self.entries.iter().flat_map(|(prefixes, _)| prefixes)
+    }
+
     /// The providers of a key in the store. The first writes, all read.
     pub fn providers<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Provider> {
-        let is_below = |prefix: &String| key.starts_with(prefix.as_bytes());
-        let entries = self.0.iter().filter(move |(prefixes, _)| prefixes.iter().any(is_below));
+        let is_object = !key.starts_with(BOOKKEEPING.as_bytes());
+        let is_below = move |prefix: &String| is_object && key.starts_with(prefix.as_bytes());
+        let entries =
+            self.entries.iter().filter(move |(prefixes, _)| prefixes.iter().any(is_below));
         entries.flat_map(|(_, providers)| providers)
     }
 
     pub fn plugins(&self) -> Vec<&Kms> {
-        self.0.iter().flat_map(|(_, providers)| providers).filter_map(Provider::kms).collect()
+        self.entries.iter().flat_map(|(_, providers)| providers).filter_map(Provider::kms).collect()
     }
 
     /// The clear text, and the position of the provider that reads it. A plug-in's failure counts only if
@@ -111,10 +144,26 @@ impl Keys {
     }
 }
 
-/// An EncryptionConfiguration in use.
+struct InUse {
+    keys: Arc<Keys>,
+    /// Names the providers that write, while the servers differ. Otherwise the first ones do.
+    chosen: Option<Table>,
+}
+
+impl InUse {
+    fn writer<'a>(&'a self, key: &'a [u8]) -> Option<&'a Provider> {
+        let chosen = self.chosen.as_ref().map(|table| table.writer(key));
+        self.keys.providers(key).find(|provider| chosen.is_none_or(|id| id == provider.id()))
+    }
+}
+
+/// An EncryptionConfiguration in use. Only [`super::Rotation`] changes its keys.
 pub struct Encryption {
     file: Followed<Keys>,
-    first: Arc<Keys>,
+    in_use: ArcSwap<InUse>,
+    notice: ArcSwapOption<String>,
+    /// The place for a copy of the last file that has read the whole store.
+    pub last_good: Option<PathBuf>,
     /// True if the file is read again when it changes.
     pub reloads: bool,
     /// The prefix that etcd has instead of `/registry`.
@@ -125,7 +174,9 @@ impl Encryption {
     pub fn read(path: &Path) -> Result<Self, FileError> {
         let file = Followed::open(path, parse)?;
         Ok(Self {
-            first: file.current(),
+            in_use: ArcSwap::from_pointee(InUse { keys: file.current(), chosen: None }),
+            notice: ArcSwapOption::empty(),
+            last_good: None,
             file,
             reloads: false,
             etcd_prefix: "/registry".to_owned(),
@@ -133,7 +184,48 @@ impl Encryption {
     }
 
     pub(super) fn keys(&self) -> Arc<Keys> {
-        if self.reloads { self.file.current() } else { self.first.clone() }
+        self.in_use.load().keys.clone()
+    }
+
+    /// The keys that this server is asked to use.
+    pub(super) fn configured(&self) -> Arc<Keys> {
+        if self.reloads { self.file.current() } else { self.keys() }
+    }
+
+    /// The providers in use.
+    pub(super) fn table(&self) -> Table {
+        let in_use = self.in_use.load_full();
+        in_use.chosen.clone().unwrap_or_else(|| Table::from_keys(&in_use.keys))
+    }
+
+    /// `choice` has to be made from these `keys`.
+    pub(super) fn set_keys(&self, keys: Arc<Keys>, choice: &Choice) {
+        let chosen = choice.waiting.is_some().then(|| choice.table.clone());
+        self.in_use.store(Arc::new(InUse { keys, chosen }));
+    }
+
+    pub(crate) fn notice(&self) -> Option<String> {
+        self.notice.load_full().map(Arc::unwrap_or_clone)
+    }
+
+    pub(super) fn set_notice(&self, notice: Option<String>) {
+        if let Some(text) = notice.as_ref().filter(|_| notice != self.notice()) {
+            tracing::warn!("{text}");
+        }
+        self.notice.store(notice.map(Arc::new));
+    }
+
+    /// To be called once the keys in use are known to read the store. A full disk does not stop the server.
+    pub(crate) fn save_last_good(&self) {
+        let Some(path) = &self.last_good else { return };
+        let keys = self.keys();
+        if base::textfile::read(path).is_ok_and(|saved| saved == keys.text) {
+            return;
+        }
+        let saved = base::file::replace(path, keys.text.as_bytes(), PRIVATE, Survives::PowerLoss);
+        if let Err(error) = saved {
+            tracing::warn!(%error, "cannot copy the encryption keys to {}", path.display());
+        }
     }
 
     /// The key as etcd has it.
@@ -179,8 +271,8 @@ impl Encryption {
     }
 
     pub(super) async fn seal(&self, key: &[u8], value: &mut Bytes) -> Result<(), Error> {
-        let keys = self.keys();
-        let Some(provider) = keys.providers(key).next() else { return Ok(()) };
+        let in_use = self.in_use.load_full();
+        let Some(provider) = in_use.writer(key) else { return Ok(()) };
         *value = provider.seal(&self.place(key), value).await?;
         Ok(())
     }

@@ -8,8 +8,14 @@ mod keys;
 mod kms;
 mod layer;
 mod rewrite;
+mod rotation;
+mod servers;
+mod stored;
+mod table;
 
 pub use configuration::generate_configuration;
 pub use keys::{Encryption, is_encrypted};
 pub use layer::Encrypted;
-pub use rewrite::{REWRITE_DONE, REWRITE_KEY, find_undecryptable, order_erasure};
+pub use rewrite::{ChangeError, REWRITE_DONE, REWRITE_KEY, find_undecryptable, order_erasure};
+pub use rotation::Rotation;
+pub use servers::{KEY_REPORTS, ROSTER, Servers};

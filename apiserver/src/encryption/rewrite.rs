@@ -4,12 +4,9 @@
 //! The former values stay in the store's history and files. [`REWRITE_KEY`] tells the store's owner when they
 //! can be erased. It is set before the first write too, so that a crash after the last one is not forgotten.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures::future::{join_all, try_join_all};
+use futures::future::try_join_all;
 use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
     Store, Txn,
@@ -17,7 +14,8 @@ use store_contract::{
 
 use super::Encrypted;
 use super::keys::{Keys, MARK, Provider, is_encrypted};
-use super::kms::{self, Kms};
+use super::kms;
+use super::table::Refusal;
 use crate::cache::{DamagedObject, read_value};
 use crate::journal::{Editor, Journal, Record, Search};
 use crate::registry::Registry;
@@ -29,9 +27,7 @@ pub const REWRITE_DONE: &str = "done";
 const REWRITE_BEGUN: &str = "begun";
 
 /// Values that are read, and rewritten, at a time.
-const PAGE: i64 = 64;
-/// Interval of retries, of probes of KMS plug-ins, and of checks of a file that is reloaded.
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+pub const PAGE: i64 = 64;
 
 /// A key in the store whose value no provider reads, and the provider that wrote it. A server that went
 /// on would show the object as missing.
@@ -55,46 +51,16 @@ pub async fn find_undecryptable(registry: &Registry) -> Option<(String, String)>
 }
 
 impl Encrypted {
-    /// Rewrites at the start, and after each change of the keys.
-    pub async fn keep_current(self, journal: Arc<Journal>) {
-        let mut done = None;
-        loop {
-            let keys = self.encryption.keys();
-            match self.update(&keys, &journal, &mut done).await {
-                Ok(()) if !self.encryption.reloads && keys.plugins().is_empty() => return,
-                Ok(()) => {}
-                Err(error) => tracing::warn!(%error, "objects with a former key may remain"),
-            }
-            tokio::time::sleep(CHECK_EVERY).await;
-        }
-    }
-
-    /// `done` has the keys of the last rewrite, with the key IDs of their plug-ins.
-    async fn update(
+    /// Returns the number of values that had a former key.
+    pub(super) async fn rewrite(
         &self,
-        keys: &Arc<Keys>,
+        keys: &Keys,
         journal: &Journal,
-        done: &mut Option<(Arc<Keys>, Vec<String>)>,
-    ) -> Result<(), RewriteError> {
-        let probes: Vec<_> = keys.plugins().into_iter().map(Kms::probe).collect();
-        let ids = join_all(probes).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-        if !done.as_ref().is_some_and(|done| Arc::ptr_eq(&done.0, keys) && done.1 == ids) {
-            let rewritten = self.rewrite(keys, journal).await?;
-            tracing::info!(
-                rewritten,
-                "all objects are stored with their first encryption provider"
-            );
-            *done = Some((keys.clone(), ids));
-        }
-        Ok(())
-    }
-
-    async fn rewrite(&self, keys: &Keys, journal: &Journal) -> Result<usize, RewriteError> {
+    ) -> Result<usize, ChangeError> {
         let mut rewritten = 0;
-        for (prefixes, _) in &keys.0 {
-            for prefix in prefixes {
-                rewritten += self.rewrite_range(keys, KeyRange::prefix(prefix.clone())).await?;
-            }
+        let prefixes: Vec<String> = keys.prefixes().cloned().collect();
+        for prefix in prefixes {
+            rewritten += self.rewrite_range(keys, KeyRange::prefix(prefix)).await?;
         }
         rewritten += journal
             .rewrite(&Search::all(), &mut Resealer { layer: self, keys, has_begun: false })
@@ -109,11 +75,11 @@ impl Encrypted {
         Ok(rewritten)
     }
 
-    async fn note_progress(&self, progress: &'static str) -> Result<(), RewriteError> {
+    async fn note_progress(&self, progress: &'static str) -> Result<(), ChangeError> {
         Ok(note(&*self.store, progress).await?)
     }
 
-    async fn rewrite_range(&self, keys: &Keys, mut range: KeyRange) -> Result<usize, RewriteError> {
+    async fn rewrite_range(&self, keys: &Keys, mut range: KeyRange) -> Result<usize, ChangeError> {
         let mut rewritten = 0;
         loop {
             let request =
@@ -135,12 +101,15 @@ impl Encrypted {
     }
 
     /// The write of a value with a former key. If it has changed meanwhile, it has the new key.
-    async fn plan(&self, keys: &Keys, kv: &KeyValue) -> Result<Option<Txn>, RewriteError> {
+    async fn plan(&self, keys: &Keys, kv: &KeyValue) -> Result<Option<Txn>, ChangeError> {
+        if keys.providers(&kv.key).next().is_none() {
+            return Ok(None);
+        }
         let (place, stored) = (self.encryption.place(&kv.key), read_value(kv)?);
         let (position, value) = keys
             .open(&kv.key, &place, &stored)
             .await?
-            .ok_or_else(|| RewriteError::NoKey(String::from_utf8_lossy(&kv.key).into_owned()))?;
+            .ok_or_else(|| ChangeError::NoKey(String::from_utf8_lossy(&kv.key).into_owned()))?;
         let put =
             PutRequest { key: kv.key.clone(), value, lease: kv.lease, ..PutRequest::default() };
         let txn = Txn {
@@ -211,8 +180,13 @@ impl Editor for Resealer<'_> {
     }
 }
 
+/// The failure of a change of keys.
 #[derive(Debug, thiserror::Error)]
-enum RewriteError {
+pub enum ChangeError {
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error("other servers are changing their encryption keys at the same time; try again")]
+    Raced,
     #[error(transparent)]
     Store(#[from] store_contract::Error),
     #[error(transparent)]

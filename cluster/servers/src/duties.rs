@@ -154,6 +154,7 @@ mod tests {
             vip: None,
             dns: None,
             has_volumes,
+            reports_keys: true,
         });
         for (serving, expected) in [(&[1, 2, 3][..], "2"), (&[1, 3], "3"), (&[], "2")] {
             let serving = Vec::from_iter(serving.iter().copied().map(address));

@@ -268,6 +268,7 @@ mod tests {
             vip: None,
             dns: None,
             has_volumes: false,
+            reports_keys: true,
         };
         let member = |(name, host): (&str, u8)| Member {
             id: host.into(),

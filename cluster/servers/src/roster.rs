@@ -3,11 +3,13 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
+use apiserver::{KEY_REPORTS, ROSTER};
 use controller_manager::PodRanges;
 use serde::{Deserialize, Serialize};
-use store::{DeleteRangeRequest, KeyRange, PutRequest, RangeRequest, Store, WatchRequest, Watcher};
-
-const PREFIX: &str = "/registry/coracle/servers/";
+use store::{
+    DeleteRangeRequest, KeyRange, PutRequest, RangeRequest, RequestOp, Store, Txn, WatchRequest,
+    Watcher,
+};
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -24,6 +26,9 @@ pub struct Record {
     pub dns: Option<Ipv4Addr>,
     /// True if it can provision local volumes.
     pub has_volumes: bool,
+    /// True if its release reports its encryption keys under [`KEY_REPORTS`]. The API server reads this field.
+    #[serde(default)]
+    pub reports_keys: bool,
 }
 
 impl Record {
@@ -38,7 +43,7 @@ pub struct Roster(pub Arc<dyn Store>);
 impl Roster {
     /// The oldest server first.
     pub async fn list(&self) -> anyhow::Result<Vec<Record>> {
-        let request = RangeRequest { range: KeyRange::prefix(PREFIX), ..Default::default() };
+        let request = RangeRequest { range: KeyRange::prefix(ROSTER), ..Default::default() };
         let mut found = self.0.range(request).await?.kvs;
         found.sort_by_key(|kv| kv.create_revision);
         let values = found.iter().map(|kv| kv.value.read()).collect::<Result<Vec<_>, _>>()?;
@@ -48,13 +53,13 @@ impl Roster {
     pub async fn watch(&self) -> anyhow::Result<Watcher> {
         Ok(self
             .0
-            .watch(WatchRequest { range: KeyRange::prefix(PREFIX), start_revision: 0 })
+            .watch(WatchRequest { range: KeyRange::prefix(ROSTER), start_revision: 0 })
             .await?)
     }
 
     /// Writes nothing if the record is there already, which a store without space would refuse.
     pub async fn put(&self, record: &Record) -> anyhow::Result<()> {
-        let (key, value) = (format!("{PREFIX}{}", record.name), serde_json::to_vec(record)?);
+        let (key, value) = (format!("{ROSTER}{}", record.name), serde_json::to_vec(record)?);
         let stored = RangeRequest { range: KeyRange::single(key.clone()), ..Default::default() };
         let stored = self.0.range(stored).await?.kvs;
         if stored.first().is_some_and(|kv| kv.value.read().is_ok_and(|stored| stored == value)) {
@@ -67,8 +72,13 @@ impl Roster {
     }
 
     pub async fn delete(&self, name: &str) -> anyhow::Result<()> {
-        let range = KeyRange::single(format!("{PREFIX}{name}"));
-        self.0.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
+        let deletions = [ROSTER, KEY_REPORTS].map(|prefix| {
+            let range = KeyRange::single(format!("{prefix}{name}"));
+            RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })
+        });
+        self.0
+            .txn(Txn { compare: Vec::new(), success: deletions.into(), failure: Vec::new() })
+            .await?;
         Ok(())
     }
 
@@ -84,6 +94,6 @@ impl Roster {
 pub async fn catch_up(store: &dyn Store) -> bool {
     const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
     let request =
-        RangeRequest { range: KeyRange::single(PREFIX), count_only: true, ..Default::default() };
+        RangeRequest { range: KeyRange::single(ROSTER), count_only: true, ..Default::default() };
     matches!(tokio::time::timeout(TIMEOUT, store.range(request)).await, Ok(Ok(_)))
 }

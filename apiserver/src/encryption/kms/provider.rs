@@ -23,7 +23,7 @@ const MAX_SECRETS: usize = 4096;
 const FIELDS: [&str; 4] = ["apiVersion", "name", "endpoint", "timeout"];
 
 pub struct Kms {
-    prefix: String,
+    pub prefix: String,
     plugin: Plugin,
     state: Mutex<State>,
 }

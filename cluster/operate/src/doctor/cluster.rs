@@ -57,7 +57,13 @@ pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
         report(Finding::skipped("cluster", reason));
         return false;
     }
-    if run::endpoint::state(path).is_ok_and(|state| !state.alarms.is_empty()) {
+    let state = run::endpoint::state(path).unwrap_or_default();
+    for fault in state.faults.get("apiserver").into_iter().flatten() {
+        let cause = format!("{}: {}", fault.subject, fault.message);
+        let fix = format!("coracle status --data-dir {}  # on each server", quoted(path));
+        report(Finding::warning("cluster", cause, fix));
+    }
+    if !state.alarms.is_empty() {
         let fix = format!("coracle status --data-dir {}", quoted(path));
         report(Finding::problem("cluster", "the store has an alarm, and takes no writes", fix));
         return false;

@@ -40,6 +40,7 @@ const ALARM_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Facts {
     pub addresses: Vec<Address>,
     pub store: Weak<Embedded>,
+    pub apiserver: Weak<apiserver::ApiServer>,
     pub memory_budget: Option<Budget>,
     pub nodes: Option<NodeControl>,
     pub real: RealNodes,
@@ -190,6 +191,10 @@ impl Server {
             ..State::default()
         };
         state.nodes = facts.states();
+        if let Some(notice) = facts.apiserver.upgrade().and_then(|api| api.encryption_notice()) {
+            let fault = super::Fault::new("encryption keys", "ChangePending", &notice);
+            state.faults.entry("apiserver".to_owned()).or_default().push(fault);
+        }
         if !facts.control_planes.is_empty() {
             match facts.ask(super::state).await {
                 Ok(inner) => {

@@ -97,6 +97,7 @@ impl ControlPlane {
             store_quota: cluster_store::maintenance(options).quota().unwrap_or(u64::MAX),
             history: journal(options, data_dir),
             shares_store: options.host.is_server,
+            server_name: options.host.is_server.then(|| options.host.name.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(

@@ -91,6 +91,7 @@ impl Running {
         Facts {
             addresses,
             store: self.cluster.store.member(),
+            apiserver: std::sync::Arc::downgrade(&self.cluster.apiserver),
             nodes: further.map(|nodes| nodes.control.clone()),
             real: self.nodes.real.clone(),
             faults: self.faults.clone(),

@@ -48,6 +48,7 @@ impl Server<'_> {
             vip: self.flags.vip,
             dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
             has_volumes: volumes.is_some(),
+            reports_keys: true,
         };
         let (listed, ()) = tokio::try_join!(
             self.put_record(cluster, &roster, &record),

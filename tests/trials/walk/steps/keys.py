@@ -11,7 +11,8 @@ from lab import Failure, until
 from lab.encryption import configuration
 
 from ..api import Api, Credentials
-from ..cluster import Cluster
+from ..check import check
+from ..cluster import Cluster, Directory
 from ..world import World
 
 
@@ -84,12 +85,34 @@ def _restart_with_keys(cluster: Cluster, keys: dict[str, str]) -> None:
     cluster.start()
 
 
+def _restart_server_with_keys(cluster: Cluster, server: Directory, keys: dict[str, str]) -> None:
+    (server.path / "pki/encryption.yaml").write_text(configuration(["secrets"], keys))
+    server.end_process(signal.SIGTERM)
+    cluster.start()
+
+
+def _change_keys_host_by_host(world: World, keys: dict[str, str]) -> None:
+    """The server that has the new key first says that it waits, and writes nothing that the others cannot read."""
+    original = world.original
+    early, *others = world.dice.sample(original.directories, len(original.directories))
+    _restart_server_with_keys(original, early, keys)
+    status = world.machine.attempt(*early.command("status"), host=early.host).stdout
+    if "ChangePending" not in status:
+        raise Failure(f"the status does not say that the other servers lack the new key: {status}")
+    check(original)
+    for server in others:
+        _restart_server_with_keys(original, server, keys)
+
+
 def rotate_key(world: World) -> None:
     original = world.original
     text = (original.first.path / "pki/encryption.yaml").read_text()
     former = dict(re.findall(r'name"?: "?([\w-]+)\W+secret"?: "?([\w+/=]+)', text))
     new = {world.machine.unique("key"): base64.b64encode(world.dice.randbytes(32)).decode()}
     before = until("the end of the last rewrite", lambda: _last_rewrite(original))
-    _restart_with_keys(original, new | former)
+    if len(original.directories) > 1:
+        _change_keys_host_by_host(world, new | former)
+    else:
+        _restart_with_keys(original, new | former)
     until("the rewrite with the new key", lambda: _last_rewrite(original) > before)
     _restart_with_keys(original, new)

@@ -1,0 +1,78 @@
+//! The search for stored values that an edited configuration would no longer read.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use store_contract::{KeyRange, RangeRequest};
+
+use super::keys::{Keys, Provider, is_encrypted};
+use super::rewrite::{ChangeError, PAGE};
+use super::table::Refusal;
+use super::{Encrypted, Encryption, kms};
+use crate::cache::read_value;
+use crate::journal::{Editor, Journal, Record, Search};
+
+impl Encrypted {
+    /// Fails if the keys in use read an object, or a former value in the journal, that `new` does not.
+    pub(super) async fn check_stored(
+        &self,
+        new: &Keys,
+        journal: &Journal,
+    ) -> Result<(), ChangeError> {
+        let mut check = Check { encryption: &self.encryption, new, refusal: None };
+        let prefixes: Vec<String> = self.encryption.keys().prefixes().cloned().collect();
+        for prefix in prefixes {
+            let mut range = KeyRange::prefix(prefix);
+            while check.refusal.is_none() {
+                let request =
+                    RangeRequest { range: range.clone(), limit: PAGE, ..RangeRequest::default() };
+                let page = self.store.range(request).await?;
+                for kv in &page.kvs {
+                    let stored = read_value(kv)?;
+                    check.visit(&kv.key, &stored).await?;
+                }
+                match page.kvs.last() {
+                    Some(last) if page.more => range.key = [&last.key[..], b"\0"].concat().into(),
+                    _ => break,
+                }
+            }
+        }
+        if check.refusal.is_none() {
+            journal.rewrite(&Search::all(), &mut check).await?;
+        }
+        check.refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+}
+
+struct Check<'a> {
+    encryption: &'a Encryption,
+    new: &'a Keys,
+    refusal: Option<Refusal>,
+}
+
+impl Check<'_> {
+    async fn visit(&mut self, key: &[u8], stored: &Bytes) -> Result<(), kms::Error> {
+        let place = self.encryption.place(key);
+        let stays_clear = !is_encrypted(stored) && self.new.providers(key).next().is_none();
+        if stays_clear || self.new.open(key, &place, stored).await?.is_some() {
+            return Ok(());
+        }
+        let keys = self.encryption.keys();
+        if let Some((position, _)) = keys.open(key, &place, stored).await? {
+            let provider = keys.providers(key).nth(position).map(Provider::id).unwrap_or_default();
+            let key = String::from_utf8_lossy(key).into_owned();
+            self.refusal = Some(Refusal::StillStored { key, provider });
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Editor for Check<'_> {
+    async fn edit(&mut self, record: &Record) -> Result<Option<Bytes>, store_contract::Error> {
+        // The journal reads clear text with any configuration.
+        if is_encrypted(&record.former) {
+            self.visit(&record.key, &record.former).await?;
+        }
+        Ok(None)
+    }
+}
