@@ -8,21 +8,28 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 use base::file::{self, Survives};
 use certs::cluster::{AuthorityKind, ClusterAuthority};
 use certs::rotation::REVOCATION_LISTS;
+use certs::x509::{Certificate, PrivateKey};
 use serde::Deserialize;
+use serde_json::Value;
 
 use crate::data_dir::{self, Entry};
 use crate::files::{self, cannot};
 use crate::nodes::Roster;
 
 const ENCRYPTION: &str = "encryption.yaml";
+/// In `pki/`: the last encryption keys with which this control plane's API server has read the whole store.
+pub const LAST_GOOD_ENCRYPTION: &str = "encryption.yaml.last-good";
+const MOVED: &str = "moved.json";
+/// In `pki/` of a further control plane: each former content of its other shared files.
+const REPLACED: &str = "replaced";
 /// Files of `pki/` that all control planes share. `ca.crt` is last: a directory that has it has all.
 #[rustfmt::skip]
 pub const SHARED_FILES: [&str; 21] = [
-    "moved.json", ENCRYPTION, REVOCATION_LISTS,
+    MOVED, ENCRYPTION, REVOCATION_LISTS,
     "sa.next.key", "sa.key", "sa.pub",
     "etcd/ca.next.key", "etcd/ca.next.crt", "etcd/ca.rollover", "etcd/ca.key", "etcd/ca.crt",
     "front-proxy-ca.next.key", "front-proxy-ca.next.crt", "front-proxy-ca.rollover",
@@ -126,7 +133,7 @@ impl IsolatedPlanes {
     /// True if the first control plane knows no others, although they have been members. `server recover` of an
     /// earlier release leaves this state, in which both sides would serve.
     pub fn is_split(&self) -> bool {
-        let first = files::read_json::<serde_json::Value>(&Entry::Server.at(&self.first.data_dir));
+        let first = files::read_json::<Value>(&Entry::Server.at(&self.first.data_dir));
         first.is_ok_and(|first| first["others"].as_array().is_some_and(Vec::is_empty))
             && self.joined().any(|other| data_dir::identity(&other.data_dir).is_some())
     }
@@ -172,6 +179,23 @@ struct Outdated {
     content: Option<Vec<u8>>,
 }
 
+impl Outdated {
+    fn is_well_formed(&self) -> bool {
+        let Some(content) = &self.content else { return true };
+        let Ok(text) = base::textfile::decode(content) else { return false };
+        match self.name {
+            ENCRYPTION => findings::parse_yaml::<Value>(findings::without_last_mark(&text))
+                .is_ok_and(|file| file["resources"][0]["providers"][0].is_object()),
+            MOVED => serde_json::from_str::<Value>(&text).is_ok_and(|file| file.is_object()),
+            name if name.ends_with(".key") => PrivateKey::from_pem(&text).is_ok(),
+            name if name.ends_with(".crt") => {
+                Certificate::all_from_pem(&text).is_ok_and(|all| !all.is_empty())
+            }
+            _ => text.contains("-----END "),
+        }
+    }
+}
+
 fn outdated(source: &Path, target: &Path) -> anyhow::Result<Vec<Outdated>> {
     let read = |path: PathBuf| files::optional(fs::read(&path)).with_context(cannot("read", &path));
     let mut found = Vec::new();
@@ -193,18 +217,46 @@ fn copy_keys(source: &Path, target: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     let _locks = [lock(source)?, lock(target)?];
+    let (whole, damaged): (Vec<_>, Vec<_>) =
+        outdated(source, target)?.into_iter().partition(Outdated::is_well_formed);
     check_keys(source)?;
-    for Outdated { name, content } in outdated(source, target)? {
+    let refusal = |file: &Outdated| {
+        anyhow!(
+            "{} is damaged, and is not copied; mend it, or replace it with {}",
+            source.join(file.name).display(),
+            target.join(file.name).display()
+        )
+    };
+    // The files of the CAs only fit together. The other two must not hold back a step of a rollover.
+    if let Some(file) = damaged.iter().find(|file| ![ENCRYPTION, MOVED].contains(&file.name)) {
+        return Err(refusal(file));
+    }
+    for Outdated { name, content } in whole {
         let path = target.join(name);
-        if name == ENCRYPTION && path.exists() {
-            // Only the store can tell whether a former key is still needed.
-            files::copy(&path, &path.with_extension("yaml.former"), files::PRIVATE)?;
-        }
+        keep_former(target, name)?;
         match content {
             Some(content) if name.ends_with(".crt") => certs::write_public(&path, &content)?,
             Some(content) => certs::write_private(&path, &content)?,
             None => files::remove(&path)?,
         }
+    }
+    damaged.first().map_or(Ok(()), |file| Err(refusal(file)))
+}
+
+/// Saves a copy that is about to be replaced, since a well-formed original may still be the wrong one.
+fn keep_former(pki: &Path, name: &str) -> anyhow::Result<()> {
+    let path = pki.join(name);
+    let former = files::optional(fs::read(&path)).with_context(cannot("read", &path))?;
+    let Some(former) = former else { return Ok(()) };
+    let kept = if name == ENCRYPTION {
+        // Only the API server can tell that a key is no longer needed, and it then replaces this file.
+        pki.join(LAST_GOOD_ENCRYPTION)
+    } else {
+        let digest = files::sha256(&former);
+        pki.join(REPLACED).join(format!("{}.{digest:.16}", name.replace('/', "-")))
+    };
+    if !kept.exists() {
+        certs::write_private(&kept, &former)?;
     }
     Ok(())
 }
@@ -256,14 +308,32 @@ mod tests {
         assert_eq!(differing, [ENCRYPTION, "ca.rollover"]);
         assert!(!is_same("apiserver.key"));
 
-        fs::write(source.join(ENCRYPTION), "another key")?;
-        copy_keys(&source, &target)?;
-        assert!(is_same(ENCRYPTION));
-        assert_eq!(fs::read_to_string(target.join("encryption.yaml.former"))?, "the only copy");
+        let good = fs::read(target.join("sa.key"))?;
+        for provider in ["aescbc", "aesgcm"] {
+            let wrong = format!("resources: [{{providers: [{{{provider}: {{}}}}]}}]");
+            fs::write(source.join(ENCRYPTION), wrong)?;
+            fs::write(source.join("sa.key"), PrivateKey::generate(Default::default())?.to_pem()?)?;
+            copy_keys(&source, &target)?;
+            assert!(is_same(ENCRYPTION) && is_same("sa.key"));
+        }
+        assert_eq!(fs::read_to_string(target.join(LAST_GOOD_ENCRYPTION))?, "the only copy");
+        let kept = target.join(REPLACED).join(format!("sa.key.{:.16}", files::sha256(&good)));
+        assert_eq!(fs::read(kept)?, good);
 
-        fs::write(source.join("ca.key"), "damaged")?;
-        assert!(copy_keys(&source, &target).is_err());
-        assert!(!is_same("ca.key"));
+        for name in SHARED_FILES.into_iter().filter(|name| !name.ends_with(".rollover")) {
+            let path = source.join(name);
+            let whole = fs::read(&path);
+            for damaged in ["", "damaged"] {
+                fs::write(&path, damaged)?;
+                assert!(copy_keys(&source, &target).is_err(), "{name}");
+                assert!(!is_same(name), "{name}");
+            }
+            match whole {
+                Ok(whole) => fs::write(&path, whole)?,
+                Err(_) => fs::remove_file(&path)?,
+            }
+            copy_keys(&source, &target)?;
+        }
         Ok(())
     }
 

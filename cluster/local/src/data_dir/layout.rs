@@ -147,7 +147,8 @@ const KEYS: &[&str] = &[
     "kubelet-{client,server}-{current,#-#-#-#-#-#}.pem",
     ".kubelet-{client,server}-current.#",
     "sa.{key,pub,next.key}",
-    "{.lock,crl.pem,encryption.yaml,host.key,moved.json,etcd/}",
+    "{.lock,crl.pem,encryption.yaml,encryption.yaml.last-good,host.key,moved.json,etcd/}",
+    "{replaced/,replaced/*}",
 ];
 const BEFORE_UPGRADE: &[&str] =
     &["coracle", "store.db", "format", "instance.json", "report.json", "unit"];

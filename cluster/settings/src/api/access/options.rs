@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 use apiserver::access::{Access, Anonymous, Encryption, Mode, generate_configuration};
 use clap::ArgAction;
+use local::control_planes::LAST_GOOD_ENCRYPTION;
 use local::exit::Usage;
 
 use super::audit::AuditOptions;
@@ -101,7 +102,10 @@ impl AccessOptions {
             }
         }
         if access.encryption.is_none() && own.try_exists()? {
-            access.encryption = Some(self.encryption(&own, etcd_prefix)?);
+            // A user's file gets no such copy: it may be kept off the store's disk on purpose.
+            let mut encryption = self.encryption(&own, etcd_prefix)?;
+            encryption.last_good = Some(pki.join(LAST_GOOD_ENCRYPTION));
+            access.encryption = Some(encryption);
         }
         Ok(access)
     }
