@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use anyhow::Context;
 use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
 use local::{files, node_name};
@@ -45,14 +46,16 @@ struct MemberFile {
 impl Writer {
     pub fn from_directory(path: &Path, record: &Record) -> anyhow::Result<Self> {
         let machine_id = fs::read_to_string("/etc/machine-id").unwrap_or_default();
-        let restored_from = fs::read_to_string(Entry::RestoredFrom.at(path)).unwrap_or_default();
-        let origin = Origin::read(path).ok().flatten().unwrap_or_default();
+        // A damaged file must not cost the backup. A directory that passes for a copy takes over no line.
+        let is_copy = Origin::read(path)
+            .inspect_err(|error| eprintln!("warning: this directory counts as a copy: {error}"))
+            .map_or(true, |origin| origin.is_some_and(|origin| origin.copy_of.is_some()));
         let mut writer = Self {
             place: format!("{}:{}", node_name::host_name(), path.canonicalize()?.display()),
             machine: files::sha256(format!("coracle backup {}", machine_id.trim()).as_bytes()),
             cluster: data_dir::identity(path),
-            restored_from: restored_from.trim().parse().ok(),
-            is_copy: origin.copy_of.is_some() || data_dir::is_copy(path),
+            restored_from: restored_from(path)?,
+            is_copy: is_copy || data_dir::is_copy(path),
             ..Self::default()
         };
         let store = data_dir::store_path(path);
@@ -103,7 +106,38 @@ impl Writer {
     }
 }
 
+/// Without this revision, a restored copy could overwrite a later backup of its original.
+fn restored_from(path: &Path) -> anyhow::Result<Option<i64>> {
+    let file = Entry::RestoredFrom.at(path);
+    let bytes = files::optional(fs::read(&file)).with_context(files::cannot("read", &file))?;
+    let revision = bytes.map(|bytes| String::from_utf8_lossy(&bytes).trim().parse::<i64>());
+    revision.transpose().with_context(|| {
+        format!(
+            "{} is damaged; write the revision of the restored backup into it, or 0",
+            file.display()
+        )
+    })
+}
+
 /// True if a store can get from revision `earlier` to `later` without a restore.
 pub fn follows(later: i64, earlier: i64) -> bool {
     (0..REVISION_JUMP / 2).contains(&later.saturating_sub(earlier))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_of_unknown_origin_does_not_pass_for_the_original() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let path = directory.path();
+        let writer = || Writer::from_directory(path, &Record::default());
+        assert!(!writer()?.is_copy);
+        fs::write(path.join(Origin::FILE), "{")?;
+        assert!(writer()?.is_copy);
+        fs::write(Entry::RestoredFrom.at(path), "")?;
+        assert!(writer().is_err());
+        Ok(())
+    }
 }
