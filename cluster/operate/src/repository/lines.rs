@@ -157,6 +157,7 @@ mod tests {
             "copied" => ("a:/f", "s", "1", 2, None),
             "peer" => ("b:/d", "s", "2", 1, None),
             "in-place" => ("a:/d", "t", "3", 3, Some(10)),
+            "moved-restored" => ("a:/e", "t", "3", 3, Some(10)),
             "drill" => ("c:/d", "u", "4", 1, Some(10)),
             "heir" => ("d:/d", "v", "5", 1, Some(20)),
             "rival" => ("e:/d", "w", "6", 1, Some(20)),
@@ -169,6 +170,7 @@ mod tests {
             has_peers: store == "s",
             inode: Some(inode),
             restored_from,
+            directory_id: matches!(who, "prod" | "moved-restored").then(|| "first".to_owned()),
             is_copy: who == "copied",
             ..Writer::default()
         }
@@ -200,6 +202,7 @@ mod tests {
         for (words, numbers, latest) in [
             ("prod:10 peer:20 moved:30", "111", Some("moved:30")),
             ("prod:10 peer:20 in-place:11", "111", Some("in-place:11")),
+            ("prod:10 prod:20 moved-restored:11", "111", Some("moved-restored:11")),
             ("prod:10 prod:20 drill:11", "112", None),
             ("prod:10 drill:11 prod:20", "121", Some("prod:20")),
             ("prod:10 drill:11 prod:20 drill:12", "1212", None),

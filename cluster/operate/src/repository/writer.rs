@@ -6,6 +6,7 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::time::UNIX_EPOCH;
 
 use anyhow::Context;
 use local::data_dir::volumes::Origin;
@@ -31,6 +32,8 @@ pub struct Writer {
     pub has_peers: bool,
     /// The inode of the store's directory, which a rename keeps.
     pub inode: Option<u64>,
+    /// Host, device, inode and birth time of the data directory, which outlast both a rename and a new store.
+    pub directory_id: Option<String>,
     /// The revision of the backup from which the directory was restored.
     pub restored_from: Option<i64>,
     /// True if the directory was copied or restored beside its original.
@@ -54,6 +57,7 @@ impl Writer {
             place: format!("{}:{}", node_name::host_name(), path.canonicalize()?.display()),
             machine: files::sha256(format!("coracle backup {}", machine_id.trim()).as_bytes()),
             cluster: data_dir::identity(path),
+            directory_id: directory_id(path),
             restored_from: restored_from(path)?,
             is_copy: is_copy || data_dir::is_copy(path),
             ..Self::default()
@@ -95,7 +99,9 @@ impl Writer {
         let is_renamed = self.shares_store_with(earlier)
             && self.member == earlier.member
             && self.inode == earlier.inode;
-        self.machine == earlier.machine && (self.place == earlier.place || is_renamed)
+        let has_same_id = self.directory_id.is_some() && self.directory_id == earlier.directory_id;
+        self.machine == earlier.machine
+            && (self.place == earlier.place || is_renamed || has_same_id)
     }
 
     /// True if this is a restored copy, and the backup of `other` at `revision` has later writes of its original.
@@ -104,6 +110,13 @@ impl Writer {
             && !self.is_directory_of(other)
             && self.restored_from.is_some_and(|base| base != revision && follows(revision, base))
     }
+}
+
+/// `None` without a birth time, since inodes are reused. The device tells a file system from its snapshots.
+fn directory_id(path: &Path) -> Option<String> {
+    let metadata = path.metadata().ok()?;
+    let born = metadata.created().ok()?.duration_since(UNIX_EPOCH).ok()?.as_nanos();
+    Some(format!("{}:{}:{}:{born}", node_name::host_name(), metadata.dev(), metadata.ino()))
 }
 
 /// Without this revision, a restored copy could overwrite a later backup of its original.
