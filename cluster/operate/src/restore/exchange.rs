@@ -156,7 +156,7 @@ impl Journal {
         })
     }
 
-    /// `sources` has a directory for each of `self.entries`.
+    /// `sources` has a directory for each of `self.entries`. The directory stays marked until [`finish`].
     fn perform(mut self, data_dir: &Path, sources: &[PathBuf], format: &str) -> anyhow::Result<()> {
         let marker = data_dir.join(FORMAT);
         self.write(data_dir)?;
@@ -165,11 +165,7 @@ impl Journal {
             entries.swap(data_dir, from, &self.name)?;
         }
         self.is_complete = true;
-        self.write(data_dir)?;
-        if format.is_empty() {
-            return files::remove(&marker);
-        }
-        files::write(&marker, files::PRIVATE, format.as_bytes())
+        self.write(data_dir)
     }
 
     /// The exchange that takes this one back. Changes nothing.
@@ -212,8 +208,17 @@ impl Journal {
                 let _ = fs::remove_dir(source.join(parent));
             }
         }
-        Ok(())
+        finish(data_dir, format)
     }
+}
+
+/// The last step of an exchange. Until then, a repeated undo completes the exchange and does not reverse it.
+fn finish(data_dir: &Path, format: &str) -> anyhow::Result<()> {
+    let marker = data_dir.join(FORMAT);
+    if format.is_empty() {
+        return files::remove(&marker);
+    }
+    files::write(&marker, files::PRIVATE, format.as_bytes())
 }
 
 /// Exchanges the entries of a locked directory. An empty `format` leaves it without that file.
@@ -225,7 +230,8 @@ pub fn perform(
 ) -> anyhow::Result<()> {
     let (sources, entries): (Vec<_>, Vec<_>) =
         moves.into_iter().map(|one| (one.from, one.entries)).unzip();
-    Journal::new(data_dir, cause, entries)?.perform(data_dir, &sources, format)
+    Journal::new(data_dir, cause, entries)?.perform(data_dir, &sources, format)?;
+    finish(data_dir, format)
 }
 
 /// The exchange that has left the directory half restored, if any.
@@ -234,8 +240,13 @@ pub fn interrupted(data_dir: &Path) -> anyhow::Result<Option<Journal>> {
         return Ok(None);
     }
     let names = replaced_names(data_dir)?;
-    let journals = names.iter().filter_map(|name| Journal::read(data_dir, name).ok().flatten());
-    Ok(journals.max_by_key(|journal| journal.number).filter(|journal| !journal.is_complete))
+    // A damaged journal may be the one in question, so none before it can stand in.
+    let journals =
+        names.iter().rev().map_while(|name| Journal::read(data_dir, name).ok()).flatten();
+    let latest = journals.max_by_key(|journal| journal.number);
+    // A restore that has made all of its moves is undone like a finished one.
+    let unfinished = latest.filter(|journal| !journal.is_complete || journal.undoes.is_some());
+    Ok(unfinished.map(|journal| Journal { is_complete: false, ..journal }))
 }
 
 /// Takes an interrupted restore back, and finishes an interrupted undo.
@@ -255,7 +266,14 @@ pub fn present_format(data_dir: &Path) -> String {
 pub fn replaced_names(data_dir: &Path) -> anyhow::Result<Vec<String>> {
     let mut names = files::names(data_dir)?;
     names.retain(|name| data_dir::matches(Entry::Replaced.name(), name));
+    names.sort();
     Ok(names)
+}
+
+/// The directories `replaced-TIME`, the latest first.
+pub fn replaced_directories(data_dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let names = replaced_names(data_dir)?;
+    Ok(names.iter().rev().map(|name| data_dir.join(name)).collect())
 }
 
 /// True also for a link that leads nowhere.
@@ -316,6 +334,25 @@ mod tests {
             assert_eq!(content(path), expected);
             assert_eq!(fs::read_to_string(path.join(FORMAT))?, format);
             only_journal(path)?.undo(path)?;
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn an_undo_that_is_killed_after_its_last_move_is_not_reversed() -> Result<()> {
+        for is_source_removed in [false, true] {
+            let directory = tempfile::tempdir()?;
+            let path = directory.path();
+            perform(path, vec![staged(path)?], Cause::Restore, "new")?;
+            let done = only_journal(path)?;
+            done.reversal(path)?.perform(path, &[path.join(&done.name)], "old")?;
+            if is_source_removed {
+                fs::remove_dir_all(path.join(&done.name))?;
+            }
+            crate::restore::Undo::find(path, None)?.perform()?;
+            assert_eq!(content(path), OLD);
+            assert_eq!(fs::read_to_string(path.join(FORMAT))?, "old");
+            assert_eq!(content(&path.join(only_journal(path)?.name)), NEW);
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ mod undo;
 mod volume_placement;
 
 pub use self::command::{Arguments, run};
-pub use self::exchange::Cause;
+pub use self::exchange::{Cause, replaced_directories};
 pub use self::replacement::Replacement;
 pub use self::staging::{REVISION_JUMP, Staging};
 pub use self::target::{is_occupied, volume_names};
