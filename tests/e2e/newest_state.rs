@@ -78,3 +78,24 @@ fn a_server_without_a_quorum_marks_its_backup_and_a_stopped_one_defers_to_a_quor
     assert!(shell.ok("cat alone").contains("may be behind"));
     assert!(shell.ok("coracle restore file --data-dir new").contains("may be behind"));
 }
+
+#[test]
+fn only_a_sole_member_is_salvaged_and_status_tells_of_it() {
+    let shell = Shell::new().with_data_dir("data");
+    shell.ok("coracle up -d --runtime none; kubectl create configmap mark-of-damage; coracle down");
+    shell.ok("LC_ALL=C sed -i s/mark-of-damage/mark-of-dAmage/ data/store/wal/*.wal");
+    for (state, refusal) in
+        [(r#"{"others": ["https://127.0.0.1:1"]}"#, "--to FILE"), ("{", "server.json")]
+    {
+        shell.refuses(
+            &format!("echo '{state}' >data/server.json; coracle salvage --force"),
+            refusal,
+        );
+    }
+    shell.ok("test ! -e data/store/damaged-*; rm data/server.json");
+    shell.ok("coracle up -d; kubectl get configmap mark-of-damage");
+    let status = shell.run("coracle status").stdout;
+    assert!(status.contains("store: Salvaged"), "{status}");
+    shell.ok(status.lines().find_map(|line| line.trim().strip_prefix("$ ")).expect("a command"));
+    shell.ok("coracle status");
+}

@@ -8,9 +8,10 @@ use ::objects::local_volume::BIN;
 use certs::cluster::{Layout, Validity, expirations, validity_of_pem};
 use jiff::Timestamp;
 use local::choice::{LocalCluster, Places};
+use local::control_planes::IsolatedPlanes;
 use local::kubernetes::{Api, elements, text};
 use local::nodes::Roster;
-use local::{data_dir, quote};
+use local::{data_dir, files, quote};
 use run::endpoint::{self, Address, NodeState, PartState};
 use serde::Serialize;
 use serde_json::Value;
@@ -160,6 +161,29 @@ impl Survey<'_, '_> {
         }
     }
 
+    /// What a salvage or a rebuild has set aside. Only a cluster that runs is known to do without it.
+    fn damaged_stores(&mut self) {
+        let store = data_dir::store_path(self.path);
+        let names = files::names(&store).unwrap_or_default();
+        for name in names.iter().filter(|name| data_dir::matches("damaged-#", name)) {
+            self.damaged_store("Salvaged", &store.join(name));
+        }
+        let planes = IsolatedPlanes::read(self.path).unwrap_or_default();
+        let others = planes.into_iter().flat_map(|planes| planes.others).map(|one| one.data_dir);
+        for directory in std::iter::once(self.path.to_owned()).chain(others) {
+            let kept = data_dir::Entry::DamagedStore.at(&directory);
+            if kept.exists() {
+                self.damaged_store("Rebuilt", &kept);
+            }
+        }
+    }
+
+    fn damaged_store(&mut self, reason: &str, kept: &Path) {
+        let message = "its files were replaced after damage, and the former ones may have the only copy of lost \
+            writes; check the disk and your objects before you remove them";
+        self.add("store", reason, message, &format!("rm -r {}", quote(&kept.to_string_lossy())));
+    }
+
     fn stopped(&mut self) {
         let role = self.report.role;
         if ["run.json", endpoint::SOCKET].iter().any(|name| self.path.join(name).exists()) {
@@ -203,6 +227,7 @@ impl Survey<'_, '_> {
         }
         self.report.state = Phase::Running;
         self.certificates();
+        self.damaged_stores();
         if let Err(error) = objects::connect(self.path).and_then(|api| self.objects(&api)) {
             self.add("API", "NoAnswer", &format!("{error:#}"), &self.logs(""));
         }
