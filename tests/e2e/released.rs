@@ -234,34 +234,49 @@ fn recorded_settings_history_and_bin_survive() {
     assert!(coracle("image list").contains("localhost/note"));
 }
 
-/// With the real clock, since isolated nodes cannot see the library of the shifted one.
 #[test]
 fn isolated_control_planes_resume_with_their_nodes_files() {
     let fixture = Fixture::unpack("isolated-043d426");
     let shell = Shell::new();
     shell.ok(&format!("mkdir clusters; mv {} clusters", fixture.path("ha").display()));
-    shell.ok(r#"sed -i "s|/mnt/home|$HOME|" clusters/ha/cluster.json; coracle start ha"#);
+    shell.ok(r#"sed -i "s|/mnt/home|$HOME|" clusters/ha/cluster.json"#);
+    // The nodes inherit the clock's variables, so its files need the same path in each root.
+    let [(_, library), (_, shift)] = fixture.clock.environment();
+    shell.ok(&format!(
+        "for root in / clusters/ha/data/nodes/*/root; do cp -P {} {} $root/var/lib; done",
+        library.display(),
+        shift.display()
+    ));
+    shell.ok("LD_PRELOAD=/var/lib/clock.so CLOCK_SHIFT=/var/lib/shift coracle start ha");
     let kubeconfig = shell.home().join("clusters/ha/data/admin.kubeconfig");
     fixture.await_keeper(&kubeconfig, "kept");
     fixture.assert_fields(&kubeconfig, "objects");
+    let create = "create configmap now -o jsonpath={.metadata.creationTimestamp}";
+    let now = fixture.kubectl(&kubeconfig, create, "").ok();
+    assert!(now.starts_with("2027-01-01T08:"), "the nodes have the real clock: {now}");
     assert_eq!(shell.ok("coracle node exec coracle-worker cat /mnt/file"), "own");
     assert_eq!(shell.ok("cat clusters/ha/data/volumes/pvc-*/file"), "kept");
     assert_eq!(shell.ok("coracle node ls | grep -c stopped"), "1");
 }
 
 #[test]
-fn encrypted_backups_restore_their_objects_and_volumes() {
+fn plain_and_encrypted_backups_restore_their_objects_and_volumes() {
     let fixture = Fixture::unpack("encrypted-043d426");
-    for (name, source) in
-        [("from-file", "backup.age"), ("from-repository", "--repository=repository")]
-    {
-        let restore = format!("restore --identity=key --data-dir={name} {source}");
+    fs::copy(format!("{RELEASED}/backup-043d426.tar.gz"), fixture.path("plain")).expect("copied");
+    for (name, source) in [
+        ("from-plain", "plain"),
+        ("from-file", "--identity=key backup.age"),
+        ("from-repository", "--identity=key --repository=repository"),
+    ] {
+        let restore = format!("restore --data-dir={name} {source}");
         run(&mut fixture.coracle(&restore), "").ok();
         let file = format!("{name}/volumes/pvc-dec83be6-1414-4ab0-a785-75b68df34d05/file");
         assert_eq!(fixture.read(&file).trim(), "kept");
         let cluster = fixture.clock.of(Up::bare()).start_in(&fixture.path(name));
         fixture.assert_objects(&cluster.kubeconfig());
     }
+    let images = run(&mut fixture.coracle("image list --data-dir=from-plain"), "").ok();
+    assert!(images.contains("localhost/note"), "{images}");
 }
 
 #[test]
