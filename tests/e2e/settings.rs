@@ -207,3 +207,22 @@ fn a_named_cluster_keeps_its_port_in_an_upgrade_and_is_restored_by_name() {
     shell.ok("coracle restore shop.tar.gz --cluster shop; coracle start shop; kubectl get configmap kept");
     shell.refuses("coracle install --print server --nodes 2", "one process");
 }
+
+#[test]
+fn a_server_keeps_its_secrets_in_an_upgrade_and_a_rollback() {
+    let shell = Shell::new().with_data_dir("data");
+    shell.ok("mkdir former; { cat coracle; echo; } >former/coracle; chmod +x former/coracle");
+    shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster, flags: {agent-token: sesame-sesame-sesame}}' >c.yaml");
+    shell.ok("former/coracle server --runtime none --advertise-address 127.0.0.1 --config c.yaml >log 2>&1 </dev/null &");
+    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.refuses("mv c.yaml away; coracle upgrade apply", "would lose --agent-token");
+    for line in
+        ["mv away c.yaml; coracle upgrade apply", "rm c.yaml; coracle upgrade rollback --data"]
+    {
+        shell.ok(line);
+        shell.ok("grep -q agent-token data/settings.json");
+        let holders = shell.ok("grep -l sesame log data/*.json data/upgrade/*.json /proc/$(<data/lock)/{cmdline,environ}");
+        assert_eq!(holders, "data/secret-settings.json");
+    }
+    shell.refuses("coracle down; coracle start", "add --agent-token");
+}

@@ -8,13 +8,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
-use local::files::cannot;
+use local::files::{self, cannot};
 use local::kubernetes::Api;
 use local::service::unit::Service;
 use local::systemd::Unit;
 use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
 use settings::{Record, Role};
+
+use crate::secret_settings::SecretSettings;
 
 #[derive(Deserialize, Serialize)]
 pub struct Instance {
@@ -23,6 +25,9 @@ pub struct Instance {
     pub binary: PathBuf,
     arguments: CommandLine,
     launcher: Launcher,
+    /// They have a file of their own, which `arguments` name.
+    #[serde(skip)]
+    secrets: SecretSettings,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -70,8 +75,22 @@ impl Instance {
             let kept = entries.filter(|entry| !entry.starts_with(b"CORACLE_TOKEN="));
             *environment = kept.flatten().copied().collect();
         }
-        let arguments = record.command_line(data_dir);
-        Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher })
+        // Only a server has other secrets than that token, and a unit brings its own.
+        let secrets = match &launcher {
+            Launcher::Background { directory, environment, .. } if record.role == Role::Server => {
+                SecretSettings::from_process(pid, directory, environment, data_dir)?
+            }
+            Launcher::Background { .. } | Launcher::Systemd(_) => SecretSettings::default(),
+        };
+        let mut arguments = record.command_line(data_dir);
+        arguments.0.extend(secrets.flag(data_dir));
+        Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher, secrets })
+    }
+
+    /// Writes all that [`Self::start`] needs, also in another process that reads `file`.
+    pub fn save(&self, file: &Path) -> anyhow::Result<()> {
+        self.secrets.save(&self.data_dir)?;
+        files::write(file, files::PRIVATE, &serde_json::to_vec(self)?)
     }
 
     /// The installed service that has started it.

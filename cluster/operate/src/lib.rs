@@ -17,6 +17,7 @@ pub mod node;
 pub mod registry;
 mod repository;
 mod restore;
+mod secret_settings;
 mod upgrade;
 mod volumes;
 

@@ -122,6 +122,7 @@ entries! {
     Replaced                "replaced-#-#-#"            Never       Nested;
     Exchange                "exchange.json"             Never       File;
     RestoredFrom            "restored-from"             Never       File;
+    SecretSettings          "secret-settings.json"      Never       File;
     EtcdSnapshot            "etcd-snapshot.db"          Never       File;
     Upgrade                 "upgrade"                   Never       Only(BEFORE_UPGRADE);
     NextUpgrade             "upgrade.next"              Never       Tree;

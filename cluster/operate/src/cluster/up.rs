@@ -227,6 +227,7 @@ impl Start {
         let is_refused =
             |last: &&Record| last.role != Role::Up || last.is_temporary() && !has_saved;
         if let Some(last) = last.as_ref().filter(is_refused) {
+            crate::secret_settings::note_unrecorded(path);
             anyhow::bail!(
                 "{} is not a persistent `coracle up` cluster, so it cannot run in the background; start it with: coracle {}",
                 path.display(),

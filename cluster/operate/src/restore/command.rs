@@ -119,6 +119,7 @@ fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {
             service.command("install")
         );
     }
+    crate::secret_settings::note_unrecorded(path);
     println!("start it with: coracle {}", record.command_line(path));
     Ok(())
 }

@@ -96,7 +96,7 @@ impl<'a> Undo<'a> {
         self.journal.undo(self.data_dir)
     }
 
-    fn directory(&self) -> PathBuf {
+    pub fn directory(&self) -> PathBuf {
         self.data_dir.join(&self.journal.name)
     }
 
@@ -151,6 +151,7 @@ pub fn run(path: &Path, wanted: Option<&Path>, allow_incomplete: bool) -> anyhow
         );
     }
     if let Ok(Some(record)) = Record::of_directory(path) {
+        crate::secret_settings::note_unrecorded(path);
         println!("start it with: coracle {}", record.command_line(path));
     }
     Ok(())

@@ -74,13 +74,14 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             let binary = process::own_binary();
             let release = Release::of(&binary)?;
             let targets = hosts.connect(&binary, Intent::Destroy)?;
-            let reports = survey(&targets, &Step::ReportForRollback, Some(&release))?;
+            let reports = survey(&targets, &Step::ReportWithPeers, Some(&release))?;
             (targets, plan::undo_rollback(&reports)?)
         }
         Command::Rollback { data, .. } => {
             let intent = if *data { Intent::Destroy } else { Intent::Use };
             let targets = hosts.connect(&process::own_binary(), intent)?;
-            let reports = survey(&targets, &Step::ReportForRollback, None)?;
+            let step = if *data { Step::ReportWithPeers } else { Step::ReportForRollback };
+            let reports = survey(&targets, &step, None)?;
             let plan =
                 if *data { plan::rollback_with_data(&reports)? } else { plan::rollback(&reports) };
             (targets, plan)

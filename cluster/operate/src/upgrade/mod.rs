@@ -7,6 +7,7 @@
 mod command;
 mod drain;
 mod losses;
+mod peers;
 mod plan;
 mod report;
 mod rollback;

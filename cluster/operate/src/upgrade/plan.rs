@@ -2,6 +2,7 @@
 
 use anyhow::{Context, bail, ensure};
 
+use super::peers;
 use super::report::{Release, Report, Role};
 use super::step::Step;
 
@@ -47,16 +48,22 @@ pub fn rollback(hosts: &[Report]) -> Plan {
 
 /// All hosts stop, the server with the earliest snapshot gets it back, and the others join it anew.
 pub fn rollback_with_data(hosts: &[Report]) -> anyhow::Result<Plan> {
+    let order = by_snapshot(hosts)?;
+    peers::check_rollback(hosts, &hosts[order[0]])?;
+    Ok(replace_stores(hosts, &order))
+}
+
+/// The hosts, beginning with the server that has the earliest snapshot.
+fn by_snapshot(hosts: &[Report]) -> anyhow::Result<Vec<usize>> {
     let mut order = by_role(hosts);
     order.sort_by_key(|at| (hosts[*at].role, hosts[*at].time));
     let first = order.first().map(|at| &hosts[*at]).filter(|host| host.role == Role::Server);
     let first = first.context("--data needs the servers; add them with --host")?;
     ensure!(first.has_store, "the store is an external etcd; restore it from upgrade/store.db");
-    for server in &first.servers {
-        let is_named = hosts.iter().any(|host| host.node == server.name);
-        ensure!(is_named, "--data needs all servers; add {} with --host", server.name);
-    }
+    Ok(order)
+}
 
+fn replace_stores(hosts: &[Report], order: &[usize]) -> Plan {
     let mut plan: Plan = order.iter().rev().map(|at| (*at, Step::Stop)).collect();
     plan.extend(order.iter().filter_map(|at| match hosts[*at].role {
         Role::Server if *at == order[0] => Some((*at, Step::RestoreStore)),
@@ -64,12 +71,14 @@ pub fn rollback_with_data(hosts: &[Report]) -> anyhow::Result<Plan> {
         Role::Agent => None,
     }));
     plan.extend(order.iter().map(|at| (*at, Step::Revert)));
-    Ok(plan)
+    plan
 }
 
 /// All hosts stop, and each server gets back the store that `rollback --data` has set aside.
 pub fn undo_rollback(hosts: &[Report]) -> anyhow::Result<Plan> {
-    let steps = rollback_with_data(hosts)?.into_iter().map(|(at, step)| match step {
+    let order = by_snapshot(hosts)?;
+    peers::check_undo(hosts)?;
+    let steps = replace_stores(hosts, &order).into_iter().map(|(at, step)| match step {
         Step::RestoreStore | Step::DropStore => (at, Step::PutBackStore),
         Step::Revert if hosts[at].role == Role::Server => (at, Step::ResumeServer),
         Step::Revert => (at, Step::Switch),
@@ -121,6 +130,11 @@ mod tests {
             saved: Some(release("0.8.0")),
             has_store: true,
             restarts_pods: false,
+            peers: (role == Role::Server).then(|| peers::Peers {
+                url: node.into(),
+                others: vec![if node == "a" { "b" } else { "a" }.to_owned()],
+                ..peers::Peers::default()
+            }),
             time: if node == "a" { 1 } else { 2 },
             servers: ["a", "b"].map(|name| Server { name: name.into(), serving: true }).into(),
         })
@@ -168,7 +182,7 @@ mod tests {
             (upgrade(&degraded, &new, None), "server b is down"),
             (upgrade(&healthy, &release("0.8.9"), None), "is older"),
             (upgrade(&healthy[..1], &new, Some(5)), "needs a server"),
-            (rollback_with_data(&healthy[2..]), "add b"),
+            (rollback_with_data(&healthy[2..]), "a knows one at b"),
             (rollback_with_data(&healthy[..1]), "needs the servers"),
         ] {
             assert!(plan.is_err_and(|error| error.to_string().contains(words)), "{words}");

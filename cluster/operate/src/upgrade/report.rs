@@ -7,6 +7,7 @@ use local::kubernetes::Api;
 use local::{data_dir, files, process};
 use serde::{Deserialize, Serialize};
 
+use super::peers::Peers;
 use crate::instance::Instance;
 
 /// The directory `upgrade` of a data directory.
@@ -94,6 +95,8 @@ pub struct Report {
     pub restarts_pods: bool,
     /// All servers of the cluster, as a server sees them.
     pub servers: Vec<Server>,
+    /// The present servers, for a command that replaces the store.
+    pub peers: Option<Peers>,
 }
 
 impl Report {
@@ -119,6 +122,7 @@ impl Report {
             time: jiff::Timestamp::now().as_millisecond(),
             running,
             saved: None,
+            peers: None,
             has_store: record.external_etcd()?.is_none(),
             servers: if record.role == settings::Role::Server {
                 servers(path)?
@@ -131,9 +135,18 @@ impl Report {
     /// The state before the last upgrade, with the release that runs now. Needs no working cluster.
     pub fn for_rollback(path: &Path) -> anyhow::Result<Self> {
         let file = Saved::of(path).report;
-        ensure!(file.exists(), "{} has had no upgrade to roll back", path.display());
+        ensure!(
+            file.exists(),
+            "{} has had no upgrade to roll back; a host that has joined since cannot take part",
+            path.display()
+        );
         let before: Self = files::read_json(&file)?;
-        let running = process::find(path)?.map(|pid| Release::of(&process::binary_of(pid)));
+        let pid = process::find(path)?;
+        // A process that would not come back as it is must be refused before any host stops.
+        if let Some(pid) = pid {
+            Instance::of_process(pid, path)?;
+        }
+        let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
         Ok(Self { running: running.transpose()?, saved: before.running, ..before })
     }
 }

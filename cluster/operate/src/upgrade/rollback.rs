@@ -22,7 +22,7 @@ pub fn check_snapshot(path: &Path) -> anyhow::Result<()> {
 }
 
 /// The settings with which the rollback starts the server: those of its process, or else those noted last.
-fn next_settings(path: &Path) -> anyhow::Result<Record> {
+pub fn next_settings(path: &Path) -> anyhow::Result<Record> {
     #[derive(Deserialize)]
     struct Noted {
         arguments: CommandLine,

@@ -11,6 +11,7 @@ use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
 use store::snapshot::SnapshotFormat;
 
+use super::peers::Peers;
 use super::report::{Report, Role, Saved, running_process};
 use super::{drain, rollback};
 use crate::backup;
@@ -21,6 +22,7 @@ use crate::instance::Instance;
 pub enum Step {
     Report,
     ReportForRollback,
+    ReportWithPeers,
     Save,
     Drain { node: String, seconds: u64 },
     Switch,
@@ -39,7 +41,9 @@ pub enum Step {
 impl std::fmt::Display for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Report | Self::ReportForRollback => write!(f, "inspect the host"),
+            Self::Report | Self::ReportForRollback | Self::ReportWithPeers => {
+                write!(f, "inspect the host")
+            }
             Self::Save => write!(f, "save a rollback point"),
             Self::Drain { node, .. } => write!(f, "drain node {node}"),
             Self::Switch => write!(f, "restart with the new binary"),
@@ -67,6 +71,10 @@ impl Step {
         match self {
             Self::Report => print(Report::current(path)?),
             Self::ReportForRollback => print(Report::for_rollback(path)?),
+            Self::ReportWithPeers => {
+                let report = Report::for_rollback(path)?;
+                print(Report { peers: Peers::read(path)?, ..report })
+            }
             Self::Save => save(path),
             Self::Drain { node, seconds } => {
                 drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
@@ -99,7 +107,7 @@ fn instance(path: &Path) -> anyhow::Result<Instance> {
     let file = Saved::of(path).instance;
     let Some(pid) = process::find(path)? else { return files::read_json(&file) };
     let instance = Instance::of_process(pid, path)?;
-    files::write(&file, PRIVATE, &serde_json::to_vec(&instance)?)?;
+    instance.save(&file)?;
     Ok(instance)
 }
 
