@@ -145,3 +145,51 @@ fn a_cluster_of_up_grows_to_three_servers_and_outlives_the_first() {
     hosts.shows(&url(3), "get node h6", "control-plane");
     assert!(hosts.run(4, "server").err().contains("was removed"));
 }
+
+#[test]
+fn encryption_keys_change_once_all_servers_can_follow() {
+    const SERVER: &str = "server --encryption-provider-config-automatic-reload";
+    let hosts = Hosts::up_to(3);
+    let file = |host: usize| hosts.directory.path().join(format!("h{host}/pki/encryption.yaml"));
+    let configure = |host: usize, further: &str| {
+        let secret = "A".repeat(43);
+        let text = format!(
+            "{{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{{resources: ['*.*'], \
+             providers: [{{aesgcm: {{keys: [{{name: k, secret: '{secret}='}}]}}}}{further}]}}]}}"
+        );
+        fs::write(file(host), text).expect("written");
+    };
+    let reports = |part: &str| {
+        until(part, || {
+            let status = hosts.hosts[0].enter(|| hosts.command(2, "status").output());
+            let text = String::from_utf8_lossy(&status.expect("it runs").stdout).into_owned();
+            text.contains(part).then_some(()).ok_or(text).inspect_err(|_| std::thread::sleep(PAUSE))
+        });
+    };
+    let last_good = || fs::read_to_string(file(2).with_extension("yaml.last-good")).expect("kept");
+    let first = hosts.node(2, SERVER);
+    let second = hosts.node(3, &format!("server --server={} --token-file=h2/server-token", url(2)));
+
+    drop(first);
+    configure(2, ", {identity: {}}");
+    let _first = hosts.node(2, SERVER);
+    reports("server h3 lacks aesgcm:v1:k");
+    hosts.create(&url(2), "secret generic early");
+    hosts.shows(&url(3), "get secrets -o name", "secret/early");
+
+    // The former provider leaves the file too early, and stays in use until the rewrite has ended.
+    configure(2, "");
+    reports("the former encryption keys stay in use");
+    assert!(last_good().contains("identity"));
+    drop(second);
+    configure(3, ", {identity: {}}");
+    let second = hosts.node(3, SERVER);
+    eventually("the acceptance of the file", || !last_good().contains("identity"));
+    hosts.shows(&url(2), "get secrets -o name", "secret/early");
+    assert!(hosts.run(2, "server list").ok().contains(&url(3)["https://".len()..]));
+
+    drop(second);
+    fs::remove_file(file(3)).expect("removed");
+    let refusal = hosts.run(3, "server --runtime=hollow --node-name=h3").err();
+    assert!(refusal.contains("encryption.yaml.last-good"), "{refusal}");
+}
