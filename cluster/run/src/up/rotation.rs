@@ -212,6 +212,7 @@ fn attempt_round(
     current: Option<(&ClusterPki, IpAddr)>,
 ) -> anyhow::Result<(Round, Vec<Stamp>)> {
     let now = OffsetDateTime::now_utc();
+    let authorities = authority_stamps(&config.pki);
     let round = match current {
         Some((current, address)) => {
             // A round would found new authorities at the former place.
@@ -231,14 +232,25 @@ fn attempt_round(
         copy.refresh(&config.kubeconfig)?;
     }
     config.kubeconfig_output.refresh(&config.kubeconfig)?;
-    Ok((round, stamps(&config.pki)))
+    let mut seen = stamps(&config.pki);
+    // A command may have taken a step since the round released the lock, which then needs another round.
+    if current.is_some() && authority_stamps(&config.pki) != authorities {
+        seen.clear();
+    }
+    Ok((round, seen))
 }
 
 /// Modification times of the PKI's directories. Files are replaced by renaming, which changes them.
 fn stamps(pki: &Path) -> Vec<Stamp> {
-    let of = |path: &Path| {
-        let metadata = std::fs::metadata(path).ok()?;
-        Some((metadata.mtime(), metadata.mtime_nsec()))
-    };
-    vec![of(pki), of(&pki.join("etcd"))]
+    vec![stamp(pki), stamp(&pki.join("etcd"))]
+}
+
+fn authority_stamps(pki: &Path) -> [[Stamp; 2]; 3] {
+    AuthorityKind::ALL
+        .map(|kind| ["crt", "key"].map(|end| stamp(&pki.join(format!("{}.{end}", kind.path())))))
+}
+
+fn stamp(path: &Path) -> Stamp {
+    let metadata = std::fs::metadata(path).ok()?;
+    Some((metadata.mtime(), metadata.mtime_nsec()))
 }
