@@ -163,4 +163,8 @@ fn kubeadms_command_lines_serve_metrics_to_those_with_the_right() {
             });
         }
     }
+    let revoke = "certs revoke-certificate apiserver-kubelet-client.crt --cert-dir=.";
+    run(coracle().current_dir(&pki).args(revoke.split(' ')), "").ok();
+    let line = format!("-sSk --noproxy * https://127.0.0.1:10257/metrics {user}");
+    assert!(!run(Command::new("curl").current_dir(&pki).args(line.split(' ')), "").succeeded());
 }

@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use certs::Authorities;
 use certs::cluster::Bundle;
+use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
+use certs::{Authorities, RevocationFile};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
@@ -13,7 +14,11 @@ use rustls::server::danger::ClientCertVerifier;
 use crate::config_file::FileError;
 use crate::config_file::followed::Followed;
 
-pub struct AuthorityFile(Box<dyn Fn() -> Arc<Trusted> + Send + Sync>);
+pub struct AuthorityFile {
+    trusted: Box<dyn Fn() -> Arc<Trusted> + Send + Sync>,
+    /// The lists beside the file, where `coracle certs` writes them.
+    revoked: Option<RevocationFile>,
+}
 
 struct Trusted {
     pem: String,
@@ -36,8 +41,11 @@ fn all(pem: &str) -> Result<Trusted, String> {
 impl AuthorityFile {
     pub fn open(authorities: &Authorities) -> Result<Self, FileError> {
         let open = |path: &Path, parse| {
-            Followed::open(path, parse)
-                .map(|file: Followed<Trusted>| Self(Box::new(move || file.current())))
+            let revoked = Some(RevocationFile::of_cluster(path.with_file_name(REVOCATION_LISTS)));
+            Followed::open(path, parse).map(|file: Followed<Trusted>| Self {
+                trusted: Box::new(move || file.current()),
+                revoked,
+            })
         };
         match authorities {
             Authorities::Signers(path) => open(path, |pem| {
@@ -50,17 +58,30 @@ impl AuthorityFile {
     /// Authorities that never change.
     pub fn of_pem(pem: &str) -> Result<Self, String> {
         let trusted = Arc::new(all(pem)?);
-        Ok(Self(Box::new(move || trusted.clone())))
+        Ok(Self { trusted: Box::new(move || trusted.clone()), revoked: None })
     }
 
     /// The certificates alone, even if the file has a key too.
     pub(crate) fn pem(&self) -> String {
-        self.0().pem.clone()
+        (self.trusted)().pem.clone()
     }
 
+    /// False for a revoked certificate.
     pub(crate) fn has_signed(&self, chain: &[CertificateDer<'_>]) -> bool {
         chain.split_first().is_some_and(|(leaf, rest)| {
-            self.0().verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
+            (self.trusted)().verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
+                && !self.is_revoked(chain)
         })
+    }
+
+    fn is_revoked(&self, chain: &[CertificateDer<'_>]) -> bool {
+        match self.revoked.as_ref().map(RevocationFile::read) {
+            None => false,
+            Some(Ok(revoked)) => revoked.names_any_of(chain),
+            Some(Err(error)) => {
+                tracing::error!("a client certificate is refused: {}", base::error::chain(&error));
+                true
+            }
+        }
     }
 }

@@ -2,8 +2,10 @@
 
 use std::path::PathBuf;
 
+use certs::rotation::REVOCATION_LISTS;
 use certs::{
-    Authorities, ClientAuth, ClientFiles, LiveServer, PairFiles, Protocol, ServerFiles, TlsVersion,
+    Authorities, ClientAuth, ClientFiles, LiveServer, PairFiles, Protocol, RevocationFile,
+    ServerFiles, TlsVersion,
 };
 
 /// Protocols of gRPC and HTTP, in that order.
@@ -13,7 +15,7 @@ pub fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<Pair
     Some(PairFiles { certificate: certificate.clone()?, key: key.clone()? })
 }
 
-/// With `client_ca`, a client may show a certificate, and need not.
+/// With `client_ca`, a client may show a certificate, and need not. The revocation lists beside that file apply.
 pub fn server(
     purpose: &'static str,
     pair: PairFiles,
@@ -21,6 +23,7 @@ pub fn server(
     protocol: Protocol,
 ) -> Result<LiveServer, certs::Error> {
     let clients = client_ca.map(|path| ClientFiles {
+        revoked: Some(RevocationFile::of_cluster(path.with_file_name(REVOCATION_LISTS))),
         authorities: Authorities::All(path),
         demand: ClientAuth::Optional,
         ..ClientFiles::default()
