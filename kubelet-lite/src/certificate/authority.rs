@@ -1,61 +1,153 @@
-//! Keeps the CA file up to date with the cluster's `kube-root-ca.crt`, so that this kubelet's
-//! connections and listener trust a new CA before it is used.
+//! Follows the cluster's `kube-root-ca.crt`, so that this kubelet trusts a new CA before it is used, learns when
+//! that CA begins to sign, and rejects revoked certificates.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use certs::node::fingerprint;
+use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
+use client::backoff::{Backoff, Bounds};
 use client::light::ConfigMap;
 use futures::StreamExt;
-use kube::runtime::{WatchStreamExt, watcher};
+use kube::runtime::watcher;
 use kube::{Api, Client};
+use tokio::sync::watch;
 
+use super::revocations;
 use crate::rest;
 
-const NAMESPACE: &str = "kube-system";
-const NAME: &str = "kube-root-ca.crt";
+pub const NAMESPACE: &str = "kube-system";
+pub const NAME: &str = "kube-root-ca.crt";
+/// The annotation with the revocation lists in PEM.
+pub const REVOCATIONS: &str = "coracle.dev/revocations";
+/// The annotation with the fingerprint of the CA to which the cluster has last switched.
+pub const SIGNER: &str = "coracle.dev/signer";
 const FIELD: &str = "ca.crt";
-/// Pause after a refusal. Upstream's Node authorizer lets a node read the ConfigMap only while one of
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// Short, because the kubelet's listener waits for the first answer.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// Backoff after a refusal. Upstream's Node authorizer lets a node read the ConfigMap only while one of
 /// its pods mounts it.
-const FORBIDDEN_PAUSE: Duration = Duration::from_secs(600);
+const FORBIDDEN: Bounds = Bounds { base: RETRY_PAUSE, max: Duration::from_secs(600) };
 
-/// Never returns. It reads over a connection that is verified with the present CA.
-pub async fn follow(client: Client, path: &Path) {
-    let api: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
-    loop {
-        watch(&api, path).await;
-        tokio::time::sleep(FORBIDDEN_PAUSE).await;
+/// The content of the ConfigMap. A missing part is empty.
+pub struct Published<'a> {
+    authorities: &'a str,
+    pub revocations: &'a str,
+    signer: &'a str,
+}
+
+impl<'a> Published<'a> {
+    pub fn from_config_map(map: &'a ConfigMap) -> Self {
+        let annotations = map.metadata.annotations.as_ref();
+        let [revocations, signer] = [REVOCATIONS, SIGNER]
+            .map(|name| annotations.and_then(|all| all.get(name)).map_or("", String::as_str));
+        Self { authorities: map.data.get(FIELD).map_or("", String::as_str), revocations, signer }
+    }
+
+    /// The fingerprint of the newest CA.
+    pub fn newest(&self) -> Option<String> {
+        let newest = Certificate::all_from_pem(self.authorities).ok()?.pop()?;
+        Some(fingerprint(newest.der()))
+    }
+
+    pub fn is_switched(&self) -> bool {
+        self.newest().is_some_and(|newest| newest == self.signer)
     }
 }
 
-/// Asked by a plain read, because the watcher logs each refusal as a warning.
-async fn is_forbidden(api: &Api<ConfigMap>) -> bool {
-    api.get(NAME).await.is_err_and(|error| rest::code(&error) == Some(403))
+/// Keeps the node's CA file and the revocation lists beside it up to date.
+#[derive(Clone)]
+pub struct Follower {
+    authority: PathBuf,
+    informed: watch::Sender<bool>,
+    switched: watch::Sender<bool>,
 }
 
-/// Returns if the node may not read the ConfigMap.
-async fn watch(api: &Api<ConfigMap>, path: &Path) {
-    if is_forbidden(api).await {
-        return;
+impl Follower {
+    pub fn new(authority: PathBuf) -> Self {
+        Self { authority, informed: watch::Sender::new(false), switched: watch::Sender::new(false) }
     }
-    let selected = rest::watch_of(&format!("metadata.name={NAME}"));
-    let mut events = std::pin::pin!(watcher(api.clone(), selected).default_backoff());
-    while let Some(event) = events.next().await {
-        let map = match event {
-            Ok(watcher::Event::InitApply(map) | watcher::Event::Apply(map)) => map,
-            Ok(_) => continue,
-            Err(_) if is_forbidden(api).await => return,
-            Err(error) => {
-                tracing::debug!(%error, "watch of kube-root-ca.crt");
-                continue;
+
+    /// Becomes true once the files have what the node has missed while it was down, or the cluster offers nothing.
+    pub fn informed(&self) -> watch::Receiver<bool> {
+        self.informed.subscribe()
+    }
+
+    /// True while the newest CA is known to sign.
+    pub fn switched(&self) -> watch::Receiver<bool> {
+        self.switched.subscribe()
+    }
+
+    /// Never returns. It reads over a connection that is verified with the present CA.
+    pub async fn run(self, client: Client) {
+        let api: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
+        let mut refusals = Backoff::new(FORBIDDEN);
+        let mut has_warned = false;
+        loop {
+            // A plain read comes first, because the watcher logs each refusal as a warning.
+            match tokio::time::timeout(READ_TIMEOUT, api.get_opt(NAME)).await {
+                Ok(Ok(found)) => {
+                    refusals.reset();
+                    if let Err(error) = self.follow(&api, found).await {
+                        let error = base::error::chain(&error);
+                        tracing::error!("cannot keep the cluster's revocations: {error}");
+                    }
+                }
+                Ok(Err(error)) if rest::code(&error) == Some(403) => {
+                    self.informed.send_replace(true);
+                    tokio::time::sleep(refusals.next(rand::random())).await;
+                }
+                Ok(Err(_)) | Err(_) => {}
             }
-        };
-        let pem = map.data.get(FIELD).map_or("", String::as_str);
-        match take(pem, path) {
-            Ok(true) => tracing::info!(path = %path.display(), "the cluster's CA changed"),
+            if !has_warned && !*self.informed.borrow() {
+                has_warned = true;
+                tracing::warn!(
+                    "the kubelet's port waits for the cluster's revocations from the API"
+                );
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Returns when the watch fails.
+    async fn follow(
+        &self,
+        api: &Api<ConfigMap>,
+        found: Option<ConfigMap>,
+    ) -> Result<(), certs::Error> {
+        if let Some(map) = found {
+            self.apply(&map)?;
+        }
+        self.informed.send_replace(true);
+        let selected = rest::watch_of(&format!("metadata.name={NAME}"));
+        let mut events = std::pin::pin!(watcher(api.clone(), selected));
+        while let Some(Ok(event)) = events.next().await {
+            if let watcher::Event::InitApply(map) | watcher::Event::Apply(map) = event {
+                self.apply(&map)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn apply(&self, map: &ConfigMap) -> Result<(), certs::Error> {
+        let published = Published::from_config_map(map);
+        match take(published.authorities, &self.authority) {
+            Ok(true) => {
+                tracing::info!(path = %self.authority.display(), "the cluster's CA changed")
+            }
             Ok(false) => {}
             Err(error) => tracing::warn!(error, "the cluster's new CA cannot be used"),
         }
+        self.switched.send_replace(published.is_switched());
+        let path = self.authority.with_file_name(REVOCATION_LISTS);
+        let known = std::fs::read_to_string(&path).unwrap_or_default();
+        let merged = revocations::merge(&known, published.revocations);
+        if merged != known {
+            certs::write_public(&path, merged.as_bytes())?;
+        }
+        Ok(())
     }
 }
 

@@ -1,16 +1,18 @@
 //! The renewals that a rollover of the cluster's CA makes necessary before a certificate is due.
 //!
-//! A node sees in its `ca.crt` that a successor is announced, but not when the successor begins to sign. It
-//! therefore asks for a certificate at growing intervals until it gets one of the successor. Each interval is a
-//! third of the time since the announcement, so a request falls between switch and retirement at any pace.
+//! A node asks for a certificate as soon as a control plane reports that the successor signs. The signer may run on
+//! another control plane that is behind, so the node asks again at growing intervals until it gets one of the successor.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use certs::x509::Certificate;
+use tokio::sync::watch;
 
 /// Interval at which `ca.crt` is read, and the shortest between two requests.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The longest interval between two requests, which is within the wait of `rotate-ca`.
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 /// The place of a certificate's issuer among the trusted authorities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,28 +39,32 @@ impl Issuer {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cause {
-    /// The successor may sign by now.
-    Announced,
+    /// The successor signs.
+    Switched,
     /// The cluster refuses the certificate.
     Retired,
 }
 
 pub(super) struct Rollover {
     authorities: PathBuf,
-    announced: Option<Instant>,
+    switched: watch::Receiver<bool>,
+    first_request: Option<Instant>,
     /// An issuer that was never in the file, such as an intermediate, has not been retired.
     was_trusted: bool,
 }
 
 impl Rollover {
-    pub fn new(authorities: PathBuf) -> Self {
-        Self { authorities, announced: None, was_trusted: false }
+    pub fn new(authorities: PathBuf, switched: watch::Receiver<bool>) -> Self {
+        Self { authorities, switched, first_request: None, was_trusted: false }
     }
 
     /// Returns when `held` should be replaced.
     pub async fn until_due(&mut self, held: &Certificate) -> Cause {
         let begun = Instant::now();
-        let pause = self.announced.map_or(Duration::ZERO, |since| since.elapsed() / 3);
+        let pause = self
+            .first_request
+            .map_or(Duration::ZERO, |since| (since.elapsed() / 3).clamp(CHECK_INTERVAL, MAX_PAUSE));
+        let mut has_successor = false;
         let mut seen = String::new();
         loop {
             if let Ok(pem) = std::fs::read_to_string(&self.authorities)
@@ -67,17 +73,23 @@ impl Rollover {
             {
                 seen = pem;
                 let issuer = Issuer::find(held, &authorities);
-                let since = self.announced.unwrap_or_else(Instant::now);
-                self.announced = (issuer == Issuer::HasSuccessor).then_some(since);
+                has_successor = issuer == Issuer::HasSuccessor;
                 let was_trusted =
                     std::mem::replace(&mut self.was_trusted, issuer != Issuer::Absent);
                 if was_trusted && issuer == Issuer::Absent {
                     return Cause::Retired;
                 }
             }
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            if self.announced.is_some() && begun.elapsed() >= pause {
-                return Cause::Announced;
+            let is_switched = *self.switched.borrow_and_update();
+            if !has_successor || !is_switched {
+                self.first_request = None;
+            } else if begun.elapsed() >= pause {
+                self.first_request.get_or_insert_with(Instant::now);
+                return Cause::Switched;
+            }
+            tokio::select! {
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                Ok(()) = self.switched.changed() => {}
             }
         }
     }

@@ -42,6 +42,8 @@ pub struct Rotation {
     pub client: Client,
     /// Used when the node's own certificate has expired, is not valid yet, or is of a retired CA.
     pub bootstrap: Option<Bootstrap>,
+    /// True while the newest CA is known to sign.
+    pub switched: watch::Receiver<bool>,
 }
 
 impl Rotation {
@@ -57,7 +59,8 @@ impl Rotation {
         // one's. Asking again would bring another of the kind.
         let mut is_fresh = false;
         let mut is_retired = false;
-        let mut rollover = Rollover::new(self.store.current_path().with_file_name("ca.crt"));
+        let authorities = self.store.current_path().with_file_name("ca.crt");
+        let mut rollover = Rollover::new(authorities, self.switched.clone());
         loop {
             let held =
                 self.store.current().filter(|held| is_fresh || has_begun(held, Timestamp::now()));

@@ -1,6 +1,7 @@
 //! The kubelet's https server: one listener for all nodes of the process.
 
 mod access;
+mod certificates;
 mod configz;
 mod local_volumes;
 mod logs;
@@ -13,6 +14,7 @@ mod stats;
 mod streams;
 mod system_logs;
 
+pub use certificates::NodeCertificates;
 pub use routes::{LiveNodes, Nodes, router};
 pub use serve::KubeletServer;
 

@@ -1,4 +1,4 @@
-//! Routes of the kubelet's API, as upstream's, and those for backups.
+//! Routes of the kubelet's API, as upstream's, and those for backups and rotations.
 
 use std::sync::Arc;
 
@@ -9,7 +9,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
 use tokio::sync::watch;
 
-use super::{Refusal, configz, local_volumes, logs, metrics, pods, stats, streams, system_logs};
+use super::{
+    Refusal, certificates, configz, local_volumes, logs, metrics, pods, stats, streams, system_logs,
+};
 use crate::kubelet::NodeHandle;
 use crate::pod::handle::Handle;
 
@@ -86,6 +88,7 @@ pub fn router(nodes: impl Into<LiveNodes>) -> Router {
         .route("/logs/{*path}", get(system_logs::serve))
         .route("/stats/summary", get(stats::summary))
         .route("/configz", get(configz::configz))
+        .route("/certificates", get(certificates::certificates))
         .route("/containerLogs/{namespace}/{pod}/{container}", get(logs::logs))
         .route("/exec/{namespace}/{pod}/{container}", command.clone())
         .route("/exec/{namespace}/{pod}/{uid}/{container}", command.clone())

@@ -11,8 +11,9 @@ use anyhow::anyhow;
 use certs::PairFiles;
 use ipnet::Ipv4Net;
 use kube::Client;
+use kubelet_lite::certificate::authority::Follower;
 use kubelet_lite::certificate::{
-    CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join, keep_binding,
+    CertificateSpec, Joined, Paths, Rotation, Store, join, keep_binding,
 };
 use kubelet_lite::node::host::HostState;
 use kubelet_lite::{ClusterDns, Kubelet, KubeletConfig, Nodes, RuntimeKind, eviction};
@@ -103,7 +104,9 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
     if let Some(endpoint) = &endpoint {
         endpoint.tell(Facts { real: real.clone(), ..Facts::default() });
     }
-    let node = Node { options, name, host, paths, board, real, on_bound: joining.on_bound };
+    let authority = Follower::new(paths.authority());
+    let node =
+        Node { options, name, host, paths, authority, board, real, on_bound: joining.on_bound };
     tokio::select! {
         started = node.start(&tasks, listener, joined) => started?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
@@ -152,6 +155,7 @@ struct Node<'a> {
     name: String,
     host: HostWatch,
     paths: Paths,
+    authority: Follower,
     board: Board,
     real: RealNodes,
     on_bound: Option<Arc<dyn Fn() + Send + Sync>>,
@@ -245,13 +249,10 @@ impl Node<'_> {
         let nodes = Nodes::new(vec![kubelet.handle()]);
         let registered = kubelet.registered();
         tasks.part("kubelet", kubelet, Kubelet::run);
-        tasks.part(
-            "certificates",
-            (client.clone(), self.paths.authority()),
-            async |(client, path), stop| {
-                stop.run_until_cancelled(follow_authority(client, &path)).await;
-            },
-        );
+        let with = (self.authority.clone(), client.clone());
+        tasks.part("certificates", with, |(authority, client), stop| {
+            stop.run_until_cancelled_owned(authority.run(client))
+        });
         if let Some(key) = joined.host_key {
             let with = (client.clone(), self.name.clone(), key, self.on_bound.clone());
             tasks.part("certificates", with, |(client, name, key, on_bound), stop| {
@@ -362,10 +363,16 @@ impl Node<'_> {
     }
 
     fn rotation(&self, store: Store, client: Client) -> Rotation {
-        Rotation { store, spec: CertificateSpec::client(&self.name), client, bootstrap: None }
+        Rotation {
+            store,
+            spec: CertificateSpec::client(&self.name),
+            client,
+            bootstrap: None,
+            switched: self.authority.switched(),
+        }
     }
 
-    /// Serves the kubelet API as soon as there is a serving certificate.
+    /// Serves the kubelet API as soon as it has a serving certificate and the cluster's revocations.
     fn serve(
         &self,
         tasks: &Stage,
@@ -380,12 +387,13 @@ impl Node<'_> {
                 .unwrap_or_else(|| self.paths.authority()),
             protocol: self.options.containers.hardening.tls.protocol(),
             cert_dir: self.paths.certificates.clone(),
+            informed: self.authority.informed(),
             hosts: [self.name.clone(), self.address().to_string()],
         };
-        let (token, own) = (tasks.token(), self.options.own_pair());
+        let own = self.options.own_pair();
         if own.is_some() || !self.options.rotate_server_certificates {
-            let serving = serving.with(own.map_or_else(|| serving.self_signed(), Ok)?, token)?;
-            tasks.vital("kubelet-listener", |_| serving);
+            let pair = own.map_or_else(|| serving.self_signed(), Ok)?;
+            tasks.vital("kubelet-listener", |stop| async move { serving.with(pair, stop).await });
             return Ok(());
         }
         let store = Store::server(&self.paths.certificates);

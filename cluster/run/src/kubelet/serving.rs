@@ -9,10 +9,15 @@ use anyhow::Context;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
-use certs::{PairFiles, Protocol};
+use certs::rotation::REVOCATION_LISTS;
+use certs::{
+    Authorities, ClientAuth, ClientFiles, LiveServer, PairFiles, Protocol, RevocationFile,
+    Revocations, ServerFiles,
+};
 use http_server::{Limits, Security};
 use kubelet_lite::{KubeletServer, Nodes};
 use local::address::listen;
+use settings::tls::ALPN;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -31,6 +36,8 @@ pub struct Serving {
     pub authorities: PathBuf,
     pub protocol: Protocol,
     pub cert_dir: PathBuf,
+    /// True once `cert_dir` has the cluster's revocations.
+    pub informed: watch::Receiver<bool>,
     /// Name and address of the node.
     pub hosts: [String; 2],
 }
@@ -42,15 +49,28 @@ impl Serving {
         Ok(certs::self_signed_at(PairFiles { certificate, key }, &self.hosts, SELF_SIGNED_YEARS)?)
     }
 
-    pub fn with(
-        &self,
-        pair: PairFiles,
-        stop: CancellationToken,
-    ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
+    /// Accepts nobody before the node is informed, because any certificate may have been revoked while it was down.
+    pub async fn with(&self, pair: PairFiles, stop: CancellationToken) -> anyhow::Result<()> {
+        if !super::run::became_true(&stop, &mut self.informed.clone()).await {
+            return Ok(());
+        }
         let listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
-        let (clients, protocol) = (Some(self.authorities.clone()), self.protocol.clone());
-        let tls = settings::tls::server("the kubelet", pair, clients, protocol);
-        Ok(KubeletServer::serve(listener, tls.context("cannot serve")?, self.nodes.clone(), stop))
+        let lists = RevocationFile::of_cluster(self.cert_dir.join(REVOCATION_LISTS));
+        let revocations = Revocations::open(lists.clone())?;
+        let clients = ClientFiles {
+            authorities: Authorities::All(self.authorities.clone()),
+            revoked: Some(lists),
+            demand: ClientAuth::Optional,
+            ..ClientFiles::default()
+        };
+        let files =
+            ServerFiles::open("the kubelet", pair, Some(clients), self.protocol.clone(), &ALPN);
+        let tls = LiveServer::new(files.context("cannot serve")?, Some(revocations.clone()));
+        tokio::select! {
+            () = KubeletServer::serve(listener, tls, self.nodes.clone(), stop) => {}
+            () = revocations.follow() => {}
+        }
+        Ok(())
     }
 
     /// Serves with `pair` once it is `issued`.
@@ -66,14 +86,14 @@ impl Serving {
                 tracing::info!(
                     "serving with a self-signed certificate until the requested one is approved"
                 );
-                self.with(self.self_signed()?, replaced.clone())?.await;
+                self.with(self.self_signed()?, replaced.clone()).await?;
             }
             anyhow::Ok(())
         };
         let requested = async {
             if super::run::became_true(&stop, &mut issued).await {
                 replaced.cancel();
-                self.with(pair, stop.clone())?.await;
+                self.with(pair, stop.clone()).await?;
             }
             anyhow::Ok(())
         };

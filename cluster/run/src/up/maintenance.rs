@@ -69,7 +69,7 @@ impl Maintenance {
         notes
     }
 
-    /// Follows the host's address, renews certificates and follows the revocation lists.
+    /// Follows the host's address, renews certificates, and follows and publishes the revocation lists.
     pub fn start(
         &self,
         cluster: &ControlPlane,
@@ -82,6 +82,9 @@ impl Maintenance {
         super::erasure::follow(&self.stage, cluster, data_dir);
         self.stage.part("certificates", tls, async |tls, stop| {
             stop.run_until_cancelled(tls.follow()).await
+        });
+        self.stage.part("certificates", (data_dir.pki(), cluster.admin()), |(pki, admin), stop| {
+            stop.run_until_cancelled_owned(super::node_trust::publish(pki, admin))
         });
         let with = (rotation, cluster.host.clone(), self.events.clone());
         self.stage.part("certificates", with, |(rotation, host, events), stop| {

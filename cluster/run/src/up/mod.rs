@@ -18,6 +18,7 @@ pub mod leading;
 pub mod life;
 pub mod listeners;
 mod maintenance;
+pub mod node_trust;
 pub mod nodes;
 mod overlay;
 mod part_ports;
