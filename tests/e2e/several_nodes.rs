@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tests::{Answer, Cluster, Up, coracle, eventually, get, run, sharing_users_with, shims, until};
 
 use super::rootless::{Installed, prepare_host};
+use super::security::{Credential, certificate, status};
 use super::streams::sh;
 
 /// Leads to the hostPort 80 of node 2.
@@ -22,6 +23,10 @@ fn three_nodes(up: Up) -> Up {
 
 fn node(cluster: &Cluster, words: &[&str]) -> Answer {
     run(coracle().arg("node").args(words).arg("--data-dir").arg(&cluster.data_dir), "")
+}
+
+fn certs(cluster: &Cluster, line: &str) -> Answer {
+    run(coracle().arg("certs").args(line.split(' ')).arg("--data-dir").arg(&cluster.data_dir), "")
 }
 
 fn create(cluster: &Cluster, object: &Value) {
@@ -284,16 +289,49 @@ fn join_again_after(end: fn(&mut Cluster)) {
         "renew all",
         "rotate-ca all --step=retire",
     ] {
-        run(
-            coracle().arg("certs").args(step.split(' ')).arg("--data-dir").arg(&cluster.data_dir),
-            "",
-        )
-        .ok();
+        certs(&cluster, step).ok();
     }
     cluster.restart();
     deploy(&cluster);
     let pod = pod_on(&cluster, "node-2");
     eventually("its log", || cluster.kubectl(&["logs", &pod.name]).succeeded());
+}
+
+#[test]
+fn further_nodes_follow_revocations_and_a_hurried_rollover() {
+    let cluster = Up::containers().arg("--nodes=2").start();
+    let admin = |name: &str| certificate(&cluster, "ca", &format!("/O=system:masters/CN={name}"));
+    let opens = |credential: &Credential| {
+        let path = "{.status.addresses[0].address}:{.status.daemonEndpoints.kubeletEndpoint.Port}";
+        status(&cluster.field(&["node", "node-2"], path), "/pods", credential) == "200"
+    };
+    let revoke = |credential: &Credential| {
+        let Credential::Certificate(file) = credential else { unreachable!() };
+        certs(&cluster, &format!("revoke-certificate {file}")).ok();
+    };
+    let [first, second, kept] = ["first", "second", "kept"].map(admin);
+    eventually("the kubelet", || opens(&first));
+    revoke(&first);
+    eventually("the rejection", || !opens(&first));
+    assert!(opens(&second));
+    node(&cluster, &["stop", "node-2"]).ok();
+    revoke(&second);
+    node(&cluster, &["start", "node-2"]).ok();
+    eventually("the kubelet", || opens(&kept));
+    eventually("the missed revocation", || !opens(&second));
+    assert!(!opens(&first));
+
+    let metadata = json!({"name": "dead", "annotations": {"coracle.dev/host-key": "lost"}});
+    create(&cluster, &json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata}));
+    certs(&cluster, "rotate-ca all --step=announce").ok();
+    for step in ["switch", "retire"] {
+        let refusal = certs(&cluster, &format!("rotate-ca all --step={step}")).err();
+        assert!(refusal.contains("lock these out: node dead is down."), "{refusal}");
+        certs(&cluster, &format!("rotate-ca all --step={step} --force")).ok();
+    }
+    cluster.kubectl(&["get", "--raw", "/api/v1/nodes/node-2/proxy/pods"]).ok();
+    eventually("the end of the old CA", || !opens(&kept));
+    assert!(opens(&admin("new")));
 }
 
 #[test]

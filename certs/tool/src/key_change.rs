@@ -16,7 +16,7 @@ pub struct KeyChange<'a> {
 #[derive(Clone, Copy)]
 pub enum KeyAction<'a> {
     Renew,
-    Rollover { authorities: &'a [AuthorityKind], step: Step },
+    Rollover { authorities: &'a [AuthorityKind], step: Step, is_forced: bool },
     Revoke { authority: AuthorityKind, serial: &'a Serial, reason: Reason },
 }
 

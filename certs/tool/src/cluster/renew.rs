@@ -27,7 +27,8 @@ pub(super) const COMMAND: Command = Command {
     help: "NAME is one that check-expiration lists. The new certificate has a new key and the subject,\n\
            names and usages of the present one. It is renewed whether it is due or not, and a running\n\
            cluster uses it without a restart. CAs are not renewed: see rotate-ca. If a\n\
-           CA's key is not here, --csr-only writes requests to be signed there.\n\n\
+           CA's key is not here, --csr-only writes requests to be signed there. Of several servers, only\n\
+           this one gets new certificates; each renews its own before they expire.\n\n\
            Examples:\n  {name} renew all\n  {name} renew apiserver --cert-dir /etc/kubernetes/pki",
     flags: &[
         CLUSTER,

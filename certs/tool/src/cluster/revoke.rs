@@ -31,8 +31,8 @@ pub(super) const COMMAND: Command = Command {
         "--serial N --authority NAME [--cluster NAME | --data-dir DIR | --cert-dir DIR]",
     ],
     help: "FILE is a certificate, or a kubeconfig with one inside. The CA's key signs a list in\n\
-           crl.pem, in the PKI directory. A running cluster reads it within two seconds: the API, the\n\
-           kubelet and the store refuse new connections and close existing ones, including watches. A\n\
+           crl.pem, in the PKI directory. A running cluster reads it within seconds: the API, all\n\
+           kubelets and the store refuse new connections and close existing ones, including watches. A\n\
            revocation is permanent; replace a certificate of the cluster itself with `renew`. It holds\n\
            for all control planes, and is refused if a server is down; --cert-dir reaches no other host.\n\n\
            Examples:\n  {name} revoke-certificate leaked.kubeconfig --reason keyCompromise\n  {name} revoke-certificate --serial 1234 --authority etcd-ca",

@@ -20,6 +20,8 @@ const PACE: Flag = Flag::text(
     "time that the cluster waits after each step [default: a certificate's lifetime]",
 )
 .of_kind(Kind::Duration);
+const FORCE: Flag =
+    Flag::switch("force", "take the step even if it locks out nodes that have not followed");
 
 /// Authorities last longer than other certificates.
 const VALIDITY_PERIOD: Flag = super::VALIDITY_PERIOD.with_default("87600h");
@@ -30,7 +32,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Replace a certificate authority (CA) of a cluster with a new one",
     usage: &[
         "all|NAME [--data-dir DIR | --cert-dir DIR] [--pace DURATION]",
-        "all|NAME --step announce|switch|retire [--cert-dir DIR]",
+        "all|NAME --step announce|switch|retire [--force] [--cert-dir DIR]",
     ],
     help: "NAME is ca, etcd-ca or front-proxy-ca. The command generates a successor and announces it: from\n\
            then on both are trusted. The cluster takes the next steps automatically, now or when it is\n\
@@ -40,11 +42,13 @@ pub(super) const COMMAND: Command = Command {
            that were not replaced stop working. For ca the key that signs service-account tokens is\n\
            replaced too.\n\n\
            With --step there are no automatic steps. Each step holds for all control planes of the\n\
-           cluster, and is refused if a server cannot follow. With --cert-dir it reaches no other host:\n\
+           cluster, and is refused if a server cannot follow. In a running cluster, switch and retire wait\n\
+           up to a minute for all nodes to follow the step before, and are refused if one does not.\n\
+           With --cert-dir it reaches no other host:\n\
            announce on one, copy NAME.next.crt, NAME.next.key and sa.next.key to the others, announce\n\
            there; then switch on all, run `{name} renew all` on all, and retire on all.\n\n\
            Examples:\n  {name} rotate-ca all\n  {name} rotate-ca etcd-ca --step announce --cert-dir /etc/kubernetes/pki",
-    flags: &[CLUSTER, DATA_DIR, CERT_DIR, STEP, PACE, KEY_ALGORITHM, VALIDITY_PERIOD],
+    flags: &[CLUSTER, DATA_DIR, CERT_DIR, STEP, FORCE, PACE, KEY_ALGORITHM, VALIDITY_PERIOD],
     run,
 };
 
@@ -52,6 +56,10 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let kinds = selected(&call.arguments)?;
     let step = call.flags.text(STEP).map(step).transpose()?;
     let pace = pace(call, step)?;
+    let is_forced = call.flags.is_on(FORCE);
+    if is_forced && step.is_none() {
+        return Err(Usage::error("--force is for --step: automatic steps wait for no node"));
+    }
     let defaults = Settings::default();
     let settings = Settings {
         key_algorithm: key_algorithm(call)?.unwrap_or(defaults.key_algorithm),
@@ -60,7 +68,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     };
     let layout = existing(call, Effect::Revokes)?;
     let step = step.unwrap_or(Step::Announce);
-    let action = KeyAction::Rollover { authorities: kinds, step };
+    let action = KeyAction::Rollover { authorities: kinds, step, is_forced };
     change(call, &layout, action, &|layout| take_step(layout, kinds, &settings, step, pace))
 }
 

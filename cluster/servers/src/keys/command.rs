@@ -7,13 +7,13 @@ use anyhow::{Context, anyhow, bail, ensure};
 use certs::ServerTrust;
 use certs::cluster::leaves::MASTERS;
 use certs::cluster::{AuthorityKind, ClusterAuthority, Layout};
-use certs::rotation::{Step, min_pace};
+use certs::rotation::Step;
 use certs_tool::{KeyAction, KeyChange, Perform};
 use client::https::Kubeconfig;
 use local::control_planes::{ControlPlanes, IsolatedPlanes};
 use local::data_dir::{self, Entry};
-use local::nodes::Roster;
 
+use super::followers::Followers;
 use super::order::Order;
 use super::standing::{Stage, Standing, private_keys};
 use crate::protocol::call;
@@ -25,17 +25,15 @@ pub fn change_keys(change: &KeyChange<'_>, perform: Perform<'_>) -> anyhow::Resu
     let Some(data_dir) = change.data_dir().filter(|path| data_dir::exists(path)) else {
         return perform(change.layout);
     };
-    match ControlPlanes::read(data_dir)? {
+    let planes = ControlPlanes::read(data_dir)?;
+    let followers = Followers::find(data_dir, &planes, change)?;
+    followers.before(change.action)?;
+    match &planes {
         ControlPlanes::Single => perform(change.layout)?,
-        ControlPlanes::Isolated(planes) => change_isolated(&planes, change, perform)?,
-        ControlPlanes::Servers(urls) => return change_servers(&urls, change, perform),
+        ControlPlanes::Isolated(planes) => change_isolated(planes, change, perform)?,
+        ControlPlanes::Servers(urls) => change_servers(urls, change, perform)?,
     }
-    let has_nodes = data_dir::is_server(data_dir) || Roster::read(data_dir)?.count() > 1;
-    let is_step = matches!(change.action, KeyAction::Rollover { .. });
-    if is_step && has_nodes && data_dir::holder(data_dir).is_some() {
-        await_reload();
-    }
-    Ok(())
+    followers.after(change.action)
 }
 
 fn change_servers(
@@ -47,15 +45,23 @@ fn change_servers(
     let pki = &change.layout.pki;
     run::host::runtime::block_on(async {
         match change.action {
-            KeyAction::Rollover { authorities, step } if !change.is_for_this_host => {
+            KeyAction::Rollover { authorities, step, .. } if !change.is_for_this_host => {
                 Others::new(pki, urls)?.roll_over(authorities, step, &perform).await?;
             }
             KeyAction::Revoke { authority, serial, reason } if !change.is_for_this_host => {
                 let order = Order::Revoke { serial: serial.to_string(), reason: reason.code() };
                 Others::new(pki, urls)?.revoke(authority, &order, &perform).await?;
             }
-            // A renewal concerns certificates that no other host has.
-            KeyAction::Renew | KeyAction::Rollover { .. } | KeyAction::Revoke { .. } => {
+            KeyAction::Renew => {
+                perform()?;
+                eprintln!(
+                    "note: only this server has new certificates. Each of the others ({}) renews its own \
+                     before they expire; to replace them now, run this command there too",
+                    urls.join(", ")
+                );
+                return Ok(());
+            }
+            KeyAction::Rollover { .. } | KeyAction::Revoke { .. } => {
                 perform()?;
                 eprintln!("note: this has changed only this server, and not {}", urls.join(", "));
                 return Ok(());
@@ -88,14 +94,8 @@ fn change_isolated(
     Ok(())
 }
 
-/// Gives running control planes the time to load a step, and their nodes as much to follow them, so that the next
-/// step can come at once.
-fn await_reload() {
-    std::thread::sleep(2 * min_pace().unsigned_abs());
-}
-
 /// The servers on other hosts.
-struct Others<'a> {
+pub struct Others<'a> {
     /// This server's.
     pki: &'a Path,
     /// By URL. They have their credentials from before the change, which the others still accept.
@@ -103,9 +103,18 @@ struct Others<'a> {
 }
 
 impl<'a> Others<'a> {
-    fn new(pki: &'a Path, urls: &'a [String]) -> anyhow::Result<Self> {
+    pub fn new(pki: &'a Path, urls: &'a [String]) -> anyhow::Result<Self> {
         let clients = urls.iter().map(|url| Ok((url.as_str(), admin_client(pki, url)?)));
         Ok(Self { pki, clients: clients.collect::<anyhow::Result<_>>()? })
+    }
+
+    /// The URLs of those that have yet to act on the last step.
+    pub async fn not_loaded(&self, kind: AuthorityKind) -> anyhow::Result<Vec<&'a str>> {
+        if self.clients.is_empty() {
+            return Ok(Vec::new());
+        }
+        let answers = self.send(kind, &Order::Probe).await?.into_iter();
+        Ok(answers.filter(|(_, standing)| !standing.is_loaded).map(|(url, _)| url).collect())
     }
 
     async fn roll_over(
@@ -132,7 +141,6 @@ impl<'a> Others<'a> {
                 self.send(kind, &Order::step(self.pki, kind, step)?).await.context(UNFINISHED)?;
             }
         }
-        await_reload();
         performed
     }
 
@@ -147,7 +155,7 @@ impl<'a> Others<'a> {
         self.send(kind, order).await.map(drop).context(UNFINISHED)
     }
 
-    async fn probe(&self, kind: AuthorityKind) -> anyhow::Result<Vec<(&'a str, Standing)>> {
+    pub async fn probe(&self, kind: AuthorityKind) -> anyhow::Result<Vec<(&'a str, Standing)>> {
         self.send(kind, &Order::Probe).await.map_err(|error| {
             anyhow!(
                 "nothing was changed: {error:#}. Every server must be up and run this release, or be \
@@ -177,7 +185,7 @@ impl<'a> Others<'a> {
 }
 
 /// Prefers a new certificate, because that of the administrator's kubeconfig may be revoked, or a step behind.
-fn admin_client(pki: &Path, url: &str) -> anyhow::Result<kube::Client> {
+pub fn admin_client(pki: &Path, url: &str) -> anyhow::Result<kube::Client> {
     let authority = ClusterAuthority::read(pki, AuthorityKind::Kubernetes, &Default::default())?;
     let Some(authority) = authority.filter(|authority| !authority.is_external()) else {
         let mut admin = Kubeconfig::read(&Entry::Kubeconfig.at(base::file::parent(pki)))?;

@@ -5,6 +5,9 @@
 //! change undo it for the others.
 
 mod command;
+mod followers;
+mod loaded;
+mod nodes;
 mod order;
 mod standing;
 

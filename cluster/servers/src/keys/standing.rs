@@ -9,6 +9,8 @@ use local::files;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use super::loaded::is_loaded;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub enum Stage {
     Settled,
@@ -32,6 +34,8 @@ pub struct Standing {
     pub stage: Stage,
     /// The time between automatic steps; `None` if there are none.
     pub pace_seconds: Option<u32>,
+    /// True if the running server has acted on the last step.
+    pub is_loaded: bool,
     /// The hash of the key that signs once the rollover is complete.
     key: Option<String>,
     /// The same for service-account tokens, whose key rolls over with the cluster's authority.
@@ -56,7 +60,13 @@ impl Standing {
             anyhow::Ok(private_keys(pki, name)?.pop().map(|key| files::sha256(key.as_bytes())))
         };
         let token_key = if kind == AuthorityKind::Kubernetes { newest("sa")? } else { None };
-        Ok(Self { stage, pace_seconds, key: newest(kind.path())?, token_key })
+        Ok(Self {
+            stage,
+            pace_seconds,
+            is_loaded: is_loaded(pki, kind),
+            key: newest(kind.path())?,
+            token_key,
+        })
     }
 
     /// The reason why the server with `other` cannot take `step` together with this one. A server that has taken
@@ -118,6 +128,7 @@ mod tests {
         let standing = |(stage, keys): (Stage, &str)| Standing {
             stage,
             pace_seconds: None,
+            is_loaded: true,
             key: Some(keys[..1].to_owned()),
             token_key: Some(keys[1..].to_owned()),
         };

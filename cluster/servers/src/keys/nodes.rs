@@ -1,0 +1,112 @@
+//! Asks the kubelets of joined nodes whether they have followed a change of the cluster's CA.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use certs::node::HOST_KEY;
+use certs::x509::Certificate;
+use client::light::Node;
+use futures::StreamExt;
+use kubelet_lite::certificate::revocations;
+use kubelet_lite::rest;
+use kubelet_lite::server::NodeCertificates;
+
+use super::followers::Laggard;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_REQUESTS: usize = 32;
+
+/// The state that every node has to reach.
+pub enum Goal {
+    /// It has these revocation lists.
+    Rejects(String),
+    /// It trusts this CA.
+    Trusts(Box<Certificate>),
+    /// It has no certificate of these CAs.
+    HasLeft(Vec<Certificate>),
+}
+
+impl Goal {
+    fn shortfall(&self, node: &NodeCertificates) -> Option<&'static str> {
+        match self {
+            Self::Rejects(lists) => {
+                (!revocations::includes(&node.revocations, lists)).then_some("lacks the revocation")
+            }
+            Self::Trusts(successor) => (!node.authorities.contains(&successor.to_pem()))
+                .then_some("does not trust the new CA"),
+            Self::HasLeft(former) => {
+                let mut own = node.own.iter().filter_map(|pem| Certificate::from_pem(pem).ok());
+                own.any(|own| former.iter().any(|issuer| own.verify_issued_by(issuer).is_ok()))
+                    .then_some("has a certificate of the old CA")
+            }
+        }
+    }
+
+    /// Asks the nodes that are not in `done`, and adds those that have reached the goal.
+    pub async fn laggards(
+        &self,
+        admin: &kube::Client,
+        done: &mut BTreeSet<String>,
+    ) -> anyhow::Result<Vec<Laggard>> {
+        let api = kube::Api::<Node>::all(admin.clone());
+        let mut nodes = bounded(api.list(&Default::default())).await?.items;
+        let name = |node: &Node| node.metadata.name.clone().unwrap_or_default();
+        // Only a joined kubelet of ours has a host key. That of a control plane reads the PKI itself.
+        nodes.retain(|node| node.metadata.annotations.iter().any(|all| all.contains_key(HOST_KEY)));
+        nodes.retain(|node| !done.contains(&name(node)));
+        let requests = futures::stream::iter(nodes).map(|node| async move {
+            let path = format!("/api/v1/nodes/{}/proxy/certificates", name(&node));
+            let answer = bounded(rest::get::<NodeCertificates>(admin, &path)).await;
+            (node, answer)
+        });
+        let mut laggards = Vec::new();
+        for (node, answer) in requests.buffered(MAX_REQUESTS).collect::<Vec<_>>().await {
+            let is_down = answer.is_err() && !node.is_ready();
+            let shortfall = match answer {
+                Ok(certificates) => self.shortfall(&certificates).map(str::to_owned),
+                Err(_) if is_down => Some("is down".to_owned()),
+                Err(error) => Some(format!("cannot be asked ({error})")),
+            };
+            if let Some(shortfall) = shortfall {
+                let text = format!("node {} {shortfall}", name(&node));
+                laggards.push(Laggard { text, is_down });
+            } else {
+                done.insert(name(&node));
+            }
+        }
+        Ok(laggards)
+    }
+}
+
+async fn bounded<T>(request: impl Future<Output = kube::Result<T>>) -> anyhow::Result<T> {
+    let answer = tokio::time::timeout(REQUEST_TIMEOUT, request).await.context("no answer")?;
+    answer.map_err(|error| anyhow!(local::output::printable(rest::message(error).trim())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_has_to_trust_the_new_authority_and_then_replace_both_certificates()
+    -> anyhow::Result<()> {
+        let old = certs::Authority::generate("ca")?;
+        let new = certs::Authority::generate("ca")?;
+        let successor = Certificate::from_pem(new.certificate_pem())?;
+        let trusting = NodeCertificates { authorities: successor.to_pem(), ..Default::default() };
+        let goal = Goal::Trusts(Box::new(successor));
+        assert!(goal.shortfall(&NodeCertificates::default()).is_some());
+        assert!(goal.shortfall(&trusting).is_none());
+
+        let goal = Goal::HasLeft(Certificate::all_from_pem(old.certificate_pem())?);
+        for (issuers, has_left) in [([&new, &old], false), ([&new, &new], true)] {
+            let mut node = NodeCertificates::default();
+            for issuer in issuers {
+                node.own.push(issuer.issue(&certs::Leaf::client("node", None))?.certificate);
+            }
+            assert_eq!(goal.shortfall(&node).is_none(), has_left);
+        }
+        Ok(())
+    }
+}
