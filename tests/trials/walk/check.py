@@ -12,6 +12,7 @@ from .cluster import NOTES, Cluster
 from .judge import judge
 from .machine import FOREIGN_CONTEXT, TOKEN
 from .model import Database, Fate, Observation
+from .named import Named
 
 # Each check creates a Secret, and deletes those beyond this number, so that a long walk does not slow down.
 MAX_SECRETS = 20
@@ -25,6 +26,8 @@ def condemn(subject: str, violations: Sequence[str]) -> None:
 def check(cluster: Cluster) -> None:
     name = cluster.machine.unique(cluster.role)
     _write_secret(cluster, name)
+    if isinstance(cluster, Named):
+        _read_through_context(cluster, name)
     lists = [cluster.ask("the Secrets", shop.secrets) for _ in cluster.addresses()]
     if cluster.model.fate is not Fate.KEPT and cluster.model.rows is not None:
         cluster.ask("the Job", lambda api: shop.keep_task_running(api, name))
@@ -46,6 +49,12 @@ def _write_secret(cluster: Cluster, name: str) -> None:
     after = dict([*before.items(), (name, name.upper())][-MAX_SECRETS:])
     cluster.ask("a write", lambda api: shop.write_secrets(api, before, after))
     cluster.expect(secrets=after)
+
+
+def _read_through_context(cluster: Named, secret: str) -> None:
+    """The context in the user's kubeconfig follows each new port, name and certificate."""
+    command = ["kubectl", f"--context=coracle-{cluster.name}", "get", f"--raw={shop.SECRETS}/{secret}"]
+    until(f"the context of the {cluster.role}", lambda: cluster.machine.run(*command), pause=1)
 
 
 def _write_row(cluster: Cluster, row: str) -> Database | None:
