@@ -30,6 +30,19 @@ def _await_rejection(cluster: Cluster, former: Credentials) -> None:
     until("the rejection of the former certificate", lambda: all(map(rejects, cluster.addresses())))
 
 
+def _check_kubelets(cluster: Cluster) -> None:
+    """Each joined kubelet has the revocation list. Only the API reaches those of isolated nodes."""
+    lists = (cluster.first.path / "pki/crl.pem").read_text()
+
+    def lacking(api: Api) -> list[str]:
+        nodes = [node["metadata"] for node in api.items("/api/v1/nodes")]
+        joined = [node["name"] for node in nodes if "coracle.dev/host-key" in node.get("annotations", {})]
+        return [name for name in joined if lists not in api.get(f"/api/v1/nodes/{name}/proxy/certificates")["revocations"]]
+
+    if names := cluster.ask("the kubelets' revocations", lacking):
+        raise Failure(f"the revocation has not reached {', '.join(names)}")
+
+
 def renew(world: World) -> None:
     world.dice.choice(world.original.directories).coracle("certs", "renew", "all")
 
@@ -40,6 +53,7 @@ def revoke(world: World) -> None:
     world.machine.run("cp", original.first.path / "admin.kubeconfig", "leaked.conf")
     original.coracle("certs", "renew", "all")
     original.coracle("certs", "revoke-certificate", "leaked.conf")
+    _check_kubelets(original)
     _await_rejection(original, former)
 
 
