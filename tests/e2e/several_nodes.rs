@@ -315,11 +315,15 @@ fn further_nodes_follow_revocations_and_a_hurried_rollover() {
     eventually("the rejection", || !opens(&first));
     assert!(opens(&second));
     node(&cluster, &["stop", "node-2"]).ok();
+    let published = || {
+        cluster.field(&["-n=kube-system", "configmap/kube-root-ca.crt"], "{.metadata.annotations}")
+    };
+    let before = published();
     revoke(&second);
+    eventually("its publication", || published() != before);
     node(&cluster, &["start", "node-2"]).ok();
     eventually("the kubelet", || opens(&kept));
-    eventually("the missed revocation", || !opens(&second));
-    assert!(!opens(&first));
+    assert!(!opens(&second) && !opens(&first));
 
     let metadata = json!({"name": "dead", "annotations": {"coracle.dev/host-key": "lost"}});
     create(&cluster, &json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata}));

@@ -57,14 +57,15 @@ impl Goal {
         nodes.retain(|node| !done.contains(&name(node)));
         let requests = futures::stream::iter(nodes).map(|node| async move {
             let path = format!("/api/v1/nodes/{}/proxy/certificates", name(&node));
-            let answer = bounded(rest::get::<NodeCertificates>(admin, &path)).await;
+            let answer = bounded(rest::optional::<NodeCertificates>(admin, &path)).await;
             (node, answer)
         });
         let mut laggards = Vec::new();
         for (node, answer) in requests.buffered(MAX_REQUESTS).collect::<Vec<_>>().await {
-            let is_down = answer.is_err() && !node.is_ready();
+            let is_down = answer.as_ref().map_or(!node.is_ready(), Option::is_none);
             let shortfall = match answer {
-                Ok(certificates) => self.shortfall(&certificates).map(str::to_owned),
+                Ok(Some(certificates)) => self.shortfall(&certificates).map(str::to_owned),
+                Ok(None) => Some("runs an earlier release, and needs an upgrade".to_owned()),
                 Err(_) if is_down => Some("is down".to_owned()),
                 Err(error) => Some(format!("cannot be asked ({error})")),
             };
