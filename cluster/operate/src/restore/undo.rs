@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry, IMAGES, SERVER, STORE, VOLUMES};
 use local::progress::Progress;
 use local::{files, process};
 use run::host::rootless;
 use settings::Record;
+use settings::cluster::volume_disks::Applicant;
 
 use super::exchange::{self, Cause, Entries, Journal};
 use super::replacement::{Replacement, keys_of};
@@ -27,6 +29,7 @@ impl<'a> Undo<'a> {
     pub fn find(data_dir: &'a Path, wanted: Option<&Path>) -> anyhow::Result<Self> {
         if let Some(journal) = exchange::interrupted(data_dir)? {
             ensure!(wanted.is_none(), "a restore was interrupted; first run --undo without a name");
+            require_own_disks(data_dir, &journal)?;
             return Ok(Self { data_dir, journal });
         }
         let mut journals = Vec::new();
@@ -51,6 +54,7 @@ impl<'a> Undo<'a> {
             "an earlier release made {}, which lacks the other control planes; restore a backup",
             journal.name
         );
+        require_own_disks(data_dir, &journal)?;
         if let Some(entries) = journal.entries.first_mut() {
             add_later_keys(data_dir, entries)?;
         }
@@ -157,6 +161,23 @@ pub fn run(path: &Path, wanted: Option<&Path>, allow_incomplete: bool) -> anyhow
     Ok(())
 }
 
+/// A copied directory has the journals of its original, which name the original's disk of volumes.
+fn require_own_disks(data_dir: &Path, journal: &Journal) -> anyhow::Result<()> {
+    for disk in journal.entries.iter().filter_map(|entries| entries.disk.as_deref()) {
+        let origin = Origin::read(data_dir)?.unwrap_or_default();
+        let applicant = Applicant { data_dir, identity: data_dir::identity(data_dir), origin };
+        if let Some(rival) = applicant.rival(disk)? {
+            anyhow::bail!(
+                "the undo of {} would replace volumes in {}, which {} uses; undo it there, or restore a backup here",
+                journal.name,
+                disk.display(),
+                rival.display()
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Keys that the restored cluster has made, such as those of a rollover, go aside with its authority.
 fn add_later_keys(data_dir: &Path, entries: &mut Entries) -> anyhow::Result<()> {
     if entries.kept.contains("pki/ca.crt") {
@@ -205,4 +226,25 @@ fn list_entries(root: &Path, name: &str, found: &mut BTreeSet<String>) -> anyhow
     }
     let children = files::names(&path)?;
     children.iter().try_for_each(|child| list_entries(root, &format!("{name}/{child}"), found))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_undoes_nothing_on_the_disk_of_its_original() -> anyhow::Result<()> {
+        let root = tempfile::tempdir()?;
+        let disk = tempfile::tempdir()?;
+        let original = root.path().join("original");
+        let copy = root.path().join("copy");
+        data_dir::claim(&original)?;
+        std::os::unix::fs::symlink(disk.path(), original.join(VOLUMES))?;
+        std::fs::create_dir_all(original.join("replaced-1-1-1").join(STORE))?;
+        process::output(std::process::Command::new("cp").arg("-a").args([&original, &copy]))?;
+        Undo::find(&original, None)?;
+        let refusal = Undo::find(&copy, None).err().context("the copy is not refused")?;
+        assert!(refusal.to_string().contains("/original uses"), "{refusal}");
+        Ok(())
+    }
 }
