@@ -153,15 +153,30 @@ impl Follower {
 
 /// Writes the CA file. True if it changed.
 fn take(pem: &str, path: &Path) -> Result<bool, String> {
-    if std::fs::read_to_string(path).is_ok_and(|present| present == pem) {
+    let present = std::fs::read_to_string(path).unwrap_or_default();
+    if present == pem {
         return Ok(false);
     }
     let certificates = Certificate::all_from_pem(pem).map_err(|error| error.to_string())?;
     if certificates.is_empty() || !certificates.iter().all(Certificate::is_authority) {
         return Err(format!("{NAME} holds a certificate that is not a CA"));
     }
+    // A restored store has such a ConfigMap for a moment. With its CA, the node could not connect to learn better.
+    let trusted = Certificate::all_from_pem(&present).unwrap_or_default();
+    if certificates.iter().all(|one| is_retired(one, &trusted)) {
+        return Err(format!("{NAME} holds only a retired CA"));
+    }
     certs::write_public(path, pem.as_bytes()).map_err(|error| error.to_string())?;
     Ok(true)
+}
+
+/// True if `trusted` has a successor of `authority`, and no longer its key.
+fn is_retired(authority: &Certificate, trusted: &[Certificate]) -> bool {
+    let is_successor = |one: &Certificate| {
+        one.subject() == authority.subject() && one.not_before() >= authority.not_before()
+    };
+    trusted.iter().any(is_successor)
+        && trusted.iter().all(|one| one.public_key_der() != authority.public_key_der())
 }
 
 #[cfg(test)]
@@ -169,14 +184,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_authorities_are_taken() {
+    fn only_present_authorities_are_taken() {
         let directory = tempfile::tempdir().expect("temporary directory");
         let path = directory.path().join("ca.crt");
+        let retired = certs::Authority::generate("ca").expect("an authority");
         let authority = certs::Authority::generate("ca").expect("an authority");
         let leaf = authority.issue(&certs::Leaf::client("a", None)).expect("a leaf");
         assert_eq!(take(authority.certificate_pem(), &path), Ok(true));
         assert_eq!(take(authority.certificate_pem(), &path), Ok(false));
-        for bad in ["", "words", &leaf.certificate] {
+        for bad in ["", "words", &leaf.certificate, retired.certificate_pem()] {
             assert!(take(bad, &path).is_err(), "{bad}");
         }
         let kept = std::fs::read_to_string(&path).expect("there");
