@@ -16,7 +16,6 @@ pub use self::claim::*;
 pub use self::layout::{Entry, InBackup, OnRemoval, is_own, matches};
 pub use self::origin::{is_copy, original};
 use crate::files::{self, cannot};
-use crate::kubernetes::elements;
 
 /// The default for root, and so for services.
 pub const OF_ROOT: &str = "/var/lib/coracle";
@@ -71,16 +70,9 @@ pub fn is_server(path: &Path) -> bool {
     path.join(SERVER).exists() && !is_isolated(path)
 }
 
-/// True for the directory of an agent, or of a server that knows others.
-pub fn is_member(path: &Path) -> anyhow::Result<bool> {
-    let file = path.join(SERVER);
-    if !is_server(path) {
-        return Ok(is_agent(path));
-    }
-    let state: serde_json::Value =
-        files::read_json(&file).context("cannot tell whether other servers count on it")?;
-    let has_others = !elements(&state["others"]).is_empty() || state["hasJoined"] == true;
-    Ok(has_others && state["isRemoved"] != true)
+/// True for the roles that other hosts know by name. An only server may have agents.
+pub fn may_have_peers(path: &Path) -> bool {
+    is_server(path) || is_agent(path) || Entry::Witness.at(path).exists()
 }
 
 pub fn is_isolated(path: &Path) -> bool {
@@ -184,24 +176,6 @@ fn is_lock(file: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_a_directory_that_others_count_on_is_a_member() -> anyhow::Result<()> {
-        for (file, text, expected) in [
-            (KUBECONFIG, "", Some(false)),
-            (AGENT_KUBECONFIG, "", Some(true)),
-            (SERVER, r#"{"name": "a", "others": []}"#, Some(false)),
-            (SERVER, r#"{"others": ["https://b"]}"#, Some(true)),
-            (SERVER, r#"{"hasJoined": true}"#, Some(true)),
-            (SERVER, r#"{"hasJoined": true, "isRemoved": true}"#, Some(false)),
-            (SERVER, "{", None),
-        ] {
-            let directory = tempfile::tempdir()?;
-            fs::write(directory.path().join(file), text)?;
-            assert_eq!(is_member(directory.path()).ok(), expected, "{file} {text}");
-        }
-        Ok(())
-    }
 
     #[test]
     fn settings_go_only_when_an_earlier_release_serves() {

@@ -23,12 +23,12 @@ pub(super) fn refuse_second_member(path: &Path) -> anyhow::Result<()> {
     // A further node is copied with its whole cluster.
     let is_further_node = files::parent(path).ends_with(Entry::Nodes.name())
         && super::exists(files::parent(files::parent(path)));
-    if is_further_node || super::holder(&original).is_none() {
+    if is_further_node || !super::may_have_peers(path) {
         return Ok(());
     }
     anyhow::ensure!(
-        !super::is_member(path)? && !Entry::Witness.at(path).exists(),
-        "{} is a copy of {}, which runs as a member of a cluster of several hosts; to replace that directory, stop \
+        super::holder(&original).is_none(),
+        "{} is a copy of {}, which runs as a server, an agent or a witness; to replace that directory, stop \
          it with `coracle down` and copy it again. For a second cluster, restore a backup",
         path.display(),
         original.display()
@@ -68,6 +68,7 @@ mod tests {
         for (role, place, is_running, is_refused) in [
             (Entry::Kubeconfig, "copy", true, false),
             (Entry::AgentKubeconfig, "copy", true, true),
+            (Entry::Server, "copy", true, true),
             (Entry::Witness, "copy", true, true),
             (Entry::AgentKubeconfig, "copy", false, false),
             (Entry::AgentKubeconfig, "nodes/node-2", true, false),

@@ -3,15 +3,17 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use local::choice::{ClusterChoice, Intent, Reason, parse_name};
 use local::data_dir::Entry;
+use local::kubernetes::elements;
 use local::progress::Progress;
 use local::service::unit::Service;
 use local::{data_dir, files, output, process};
 use run::clean::eraser::{self, Eraser};
 use run::host::sudo_user::KubeconfigCopy;
 use run::stop::Grace;
+use serde_json::Value;
 use settings::Record;
 
 use super::named::Cluster;
@@ -89,7 +91,7 @@ impl Cluster {
         let path = &self.local.data_dir;
         let reset = format!("`coracle reset --data-dir {}`", path.display());
         ensure!(
-            data_dir::is_copy(path) || !data_dir::is_member(path)?,
+            data_dir::is_copy(path) || !is_member(path)?,
             "{} belongs to a cluster of several hosts; {reset} takes this host out of it",
             path.display()
         );
@@ -184,5 +186,40 @@ fn report(mut left: Vec<PathBuf>) {
         left.sort();
         eprintln!("note: these stay, because the cluster did not create them:");
         left.iter().for_each(|path| eprintln!("  {}", path.display()));
+    }
+}
+
+/// True for the directory of an agent, or of a server that knows others.
+fn is_member(path: &Path) -> anyhow::Result<bool> {
+    let file = path.join(data_dir::SERVER);
+    if !data_dir::is_server(path) {
+        return Ok(data_dir::is_agent(path));
+    }
+    let state: Value =
+        files::read_json(&file).context("cannot tell whether other servers count on it")?;
+    let has_others = !elements(&state["others"]).is_empty() || state["hasJoined"] == true;
+    Ok(has_others && state["isRemoved"] != true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_directory_that_others_count_on_is_a_member() -> anyhow::Result<()> {
+        for (file, text, expected) in [
+            (data_dir::KUBECONFIG, "", Some(false)),
+            (data_dir::AGENT_KUBECONFIG, "", Some(true)),
+            (data_dir::SERVER, r#"{"name": "a", "others": []}"#, Some(false)),
+            (data_dir::SERVER, r#"{"others": ["https://b"]}"#, Some(true)),
+            (data_dir::SERVER, r#"{"hasJoined": true}"#, Some(true)),
+            (data_dir::SERVER, r#"{"hasJoined": true, "isRemoved": true}"#, Some(false)),
+            (data_dir::SERVER, "{", None),
+        ] {
+            let directory = tempfile::tempdir()?;
+            std::fs::write(directory.path().join(file), text)?;
+            assert_eq!(is_member(directory.path()).ok(), expected, "{file} {text}");
+        }
+        Ok(())
     }
 }

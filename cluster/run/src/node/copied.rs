@@ -27,8 +27,8 @@ pub(super) fn original(network: &PodNetwork) -> Option<PathBuf> {
     // The host has no record of a cluster that has stopped, or that runs without root.
     let path = files::parent(&network.directory);
     let source = data_dir::original(path).or_else(|| Origin::read(path).ok()??.copy_of)?;
-    // A member's copy replaces it. With the same tag, the two cannot run at once.
-    if data_dir::is_member(path).unwrap_or(false) {
+    // The copy of a server or an agent replaces it. With the same tag, the two cannot run at once.
+    if data_dir::may_have_peers(path) {
         return None;
     }
     let theirs = PodNetwork::read_file(&data_dir::runtime_path(&source)).ok()??;
@@ -44,7 +44,7 @@ pub(super) fn discard_pods(
     let original = files::parent(&original).display();
     let path = files::parent(&network.directory);
     ensure!(
-        assigned.own.is_none() && !data_dir::is_member(path)?,
+        assigned.own.is_none() && !data_dir::may_have_peers(path),
         "{} and {original} are copies of one node, whose pods would run twice; stop the other and its pods with \
          `coracle down --data-dir {original}`",
         path.display()
