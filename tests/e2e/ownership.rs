@@ -231,7 +231,9 @@ fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere(
     shell
         .ok(&format!("coracle down; rm -rf /var/lib/coracle; {UP}; kubectl get namespace default"));
     assert_eq!(shell.ok(&format!("grep -q chosen .kube/config; {CONTEXTS}")), "coracle");
-    shell.ok("coracle certs rotate-ca all --pace 3s");
+    shell.ok("cp .kube/config former; coracle certs rotate-ca all --pace 3s");
+    // The command renews the context, and the rest of this test needs an outdated one.
+    shell.ok("! cmp -s former .kube/config && cp former .kube/config");
     eventually("the new authority", || shell.run("kubectl get namespace default").code != Some(0));
     assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "");
     shell.ok(&format!("{UP}; kubectl config set-cluster coracle --server https://127.0.0.1:1 --insecure-skip-tls-verify"));

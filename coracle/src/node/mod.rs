@@ -2,6 +2,7 @@
 
 mod command;
 mod go_flags;
+mod keys;
 mod kind;
 mod kubeadm;
 mod names;
@@ -13,7 +14,7 @@ pub use self::command::{Command, read_small, run};
 pub use self::names::run as print_names;
 pub use self::program::{run_by_name, run_helper, translate};
 
-pub const CHANGE_KEYS: Option<certs_tool::ChangeKeys> = Some(servers::change_keys);
+pub const CHANGE_KEYS: Option<certs_tool::ChangeKeys> = Some(keys::change);
 
 /// The end of the first page of help.
 pub const CLOSING: Option<&str> = None;

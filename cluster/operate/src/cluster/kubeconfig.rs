@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use local::choice::Places;
 use local::kubeconfig::{LISTS, Owner, is_orphan, is_variant, names, read, render};
 use local::kubernetes::{elements, text};
 use local::{files, wait};
@@ -59,6 +60,19 @@ impl Cluster {
     pub fn export_context(&self, merge: &Merge) -> anyhow::Result<String> {
         let _lock = self.lock()?;
         self.merge_context(&mut self.settings()?, merge, Current::Switch)
+    }
+
+    /// Gives the context of a running cluster the administrator's present certificate and CAs, as a start does.
+    pub fn renew_context(data_dir: &Path) -> anyhow::Result<()> {
+        if local::data_dir::running(data_dir).is_none() {
+            return Ok(());
+        }
+        let cluster = Self::new(Places::of_user()?.at(data_dir)?);
+        if cluster.settings()?.kubeconfigs().next().is_none() {
+            return Ok(());
+        }
+        let _lock = cluster.lock()?;
+        cluster.merge_context(&mut cluster.settings()?, &Merge::Saved, Current::Keep).map(drop)
     }
 
     pub(super) fn merge_context(
