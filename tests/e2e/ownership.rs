@@ -232,9 +232,15 @@ fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere(
         .ok(&format!("coracle down; rm -rf /var/lib/coracle; {UP}; kubectl get namespace default"));
     assert_eq!(shell.ok(&format!("grep -q chosen .kube/config; {CONTEXTS}")), "coracle");
     shell.ok("cp .kube/config former; coracle certs rotate-ca all --pace 3s");
-    // The command renews the context, and the rest of this test needs an outdated one.
-    shell.ok("! cmp -s former .kube/config && cp former .kube/config");
-    eventually("the new authority", || shell.run("kubectl get namespace default").code != Some(0));
+    shell.ok("! cmp -s former .kube/config");
+    let opens = |file: &str| {
+        shell.run(&format!("kubectl --kubeconfig {file} get namespace default")).code == Some(0)
+    };
+    eventually("the retirement of the former authority", || {
+        !opens("former --insecure-skip-tls-verify")
+    });
+    eventually("the renewal of the context", || opens(".kube/config"));
+    shell.ok("coracle down; cp former .kube/config");
     assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "");
     shell.ok(&format!("{UP}; kubectl config set-cluster coracle --server https://127.0.0.1:1 --insecure-skip-tls-verify"));
     assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "coracle");

@@ -17,5 +17,7 @@ pub fn run(UpArguments { launch, given }: UpArguments) -> anyhow::Result<()> {
         run::logging::start(&resolved.record.values.part()?);
         return launch.detach(resolved);
     }
-    super::command::serve(&launch.in_foreground(resolved)?, run::up::run)
+    super::command::serve(&launch.in_foreground(resolved)?, |record| {
+        run::up::run(record, operate::cluster::renew_contexts)
+    })
 }

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use local::choice::Places;
 use local::kubeconfig::{LISTS, Owner, is_orphan, is_variant, names, read, render};
 use local::kubernetes::{elements, text};
 use local::{files, wait};
@@ -60,19 +59,6 @@ impl Cluster {
     pub fn export_context(&self, merge: &Merge) -> anyhow::Result<String> {
         let _lock = self.lock()?;
         self.merge_context(&mut self.settings()?, merge, Current::Switch)
-    }
-
-    /// Gives the context of a running cluster the administrator's present certificate and CAs, as a start does.
-    pub fn renew_context(data_dir: &Path) -> anyhow::Result<()> {
-        if local::data_dir::running(data_dir).is_none() {
-            return Ok(());
-        }
-        let cluster = Self::new(Places::of_user()?.at(data_dir)?);
-        if cluster.settings()?.kubeconfigs().next().is_none() {
-            return Ok(());
-        }
-        let _lock = cluster.lock()?;
-        cluster.merge_context(&mut cluster.settings()?, &Merge::Saved, Current::Keep).map(drop)
     }
 
     pub(super) fn merge_context(
@@ -227,7 +213,12 @@ fn forget(config: &mut Value, name: &str) {
 }
 
 /// Changes the file under the lock that kubectl takes, if its cluster `name` is still that of `seen`.
-fn edit(path: &Path, seen: &Value, name: &str, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
+pub(super) fn edit(
+    path: &Path,
+    seen: &Value,
+    name: &str,
+    change: &dyn Fn(&mut Value),
+) -> anyhow::Result<()> {
     files::private_directory(files::parent(path))?;
     let lock = PathBuf::from(format!("{}.lock", path.display()));
     let what = format!("{}; remove it if no kubectl runs", lock.display());

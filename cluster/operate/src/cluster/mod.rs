@@ -3,6 +3,7 @@
 
 mod chosen;
 mod command;
+mod credentials;
 mod down;
 mod flags;
 mod kubeconfig;
@@ -16,6 +17,7 @@ mod start;
 mod up;
 
 pub use self::command::{Arguments, run};
+pub use self::credentials::renew_contexts;
 pub use self::down::Down;
 pub use self::listing::Listing;
 pub use self::named::Cluster;

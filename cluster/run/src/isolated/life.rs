@@ -33,6 +33,7 @@ use crate::local_registry::LocalRegistry;
 use crate::stop::Stopper;
 use crate::supervisor::{Stage, Supervisor};
 use crate::up::announce::Announcement;
+use crate::up::contexts::{Contexts, RenewContexts};
 use crate::up::directory::DataDir;
 use crate::up::life::StoppedAtOnce;
 use crate::up::preload::{Faults, Preload, Target};
@@ -46,6 +47,7 @@ pub fn run(
     data_dir: &DataDir,
     preload: Preload,
     started: Instant,
+    renew_contexts: RenewContexts,
 ) -> anyhow::Result<()> {
     let mut options = options.clone();
     if !options.record.values.has("bind-address") {
@@ -54,7 +56,13 @@ pub fn run(
     let roster = choice::settle(Roster::read(data_dir.path())?, &options)?;
     enter(data_dir.path())
         .with_context(|| format!("cannot isolate nodes; {}", checkup::obstacle()))?;
-    let life = Life { options: &options, data_dir, started, supervisor: Supervisor::default() };
+    let life = Life {
+        options: &options,
+        data_dir,
+        started,
+        renew_contexts,
+        supervisor: Supervisor::default(),
+    };
     let result = runtime::serve_small(life.run(roster, preload));
     cgroups::sweep(data_dir.path());
     // `run.json` exists only while the cluster runs.
@@ -85,6 +93,7 @@ struct Life<'a> {
     options: &'a Settings,
     data_dir: &'a DataDir,
     started: Instant,
+    renew_contexts: RenewContexts,
     supervisor: Supervisor,
 }
 
@@ -206,6 +215,9 @@ impl Life<'_> {
             RunFile::new(&parts.ports.urls, parts.registry.address(), kubeconfig.clone());
         run_file.record(&parts.stage, self.options, admin, path).await?;
         parts.copy.iter().try_for_each(|copy| copy.refresh(&kubeconfig))?;
+        let copy = parts.copy.clone();
+        Contexts { data_dir: path.to_owned(), renew: self.renew_contexts, copy }
+            .start(&parts.stage);
         data_disk::remember(path);
         let announcement = Announcement {
             took: self.started.elapsed(),

@@ -9,6 +9,7 @@ use settings::cluster::Settings;
 use settings::cluster::service_ranges;
 
 use super::cluster_store::ClusterStore;
+use super::contexts::{Contexts, RenewContexts};
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
 use super::life::{self, StoppedAtOnce};
@@ -36,7 +37,7 @@ pub fn keeping_version(
     }
 }
 
-pub fn run(record: &settings::Record) -> anyhow::Result<()> {
+pub fn run(record: &settings::Record, renew_contexts: RenewContexts) -> anyhow::Result<()> {
     let started = Instant::now();
     let mut options = Settings::of(record)?;
     let data_dir = DataDir::open(&options)?;
@@ -61,9 +62,9 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         }
         rootless::enter(&data_dir.runtime());
     }
-    let role = Alone { options: &options, data_dir: &data_dir };
+    let role = Alone { options: &options, data_dir: &data_dir, renew_contexts };
     let result = match options.is_isolated() {
-        true => isolated::run(&options, &data_dir, preload, started),
+        true => isolated::run(&options, &data_dir, preload, started, renew_contexts),
         false => life::run(&role, &Supervisor::default(), &options, &data_dir, preload, started),
     };
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
@@ -77,6 +78,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
 struct Alone<'a> {
     options: &'a Settings,
     data_dir: &'a DataDir,
+    renew_contexts: RenewContexts,
 }
 
 #[async_trait(?Send)]
@@ -110,6 +112,10 @@ impl Role for Alone<'_> {
         stage: &Stage,
     ) -> anyhow::Result<()> {
         super::former_nodes::remove(stage, cluster, nodes);
+        if !inside::is_inside() && !options.record.is_temporary() {
+            let data_dir = self.data_dir.path().to_owned();
+            Contexts { data_dir, renew: self.renew_contexts, copy: None }.start(stage);
+        }
         if nodes.are_hollow() {
             simulate_add_ons(stage, options, cluster).await?;
         }

@@ -7,6 +7,7 @@ mod cluster_dns;
 mod cluster_info;
 pub mod cluster_store;
 mod command;
+pub mod contexts;
 pub mod control_plane;
 pub mod directory;
 mod erasure;
