@@ -327,15 +327,49 @@ fn further_nodes_follow_revocations_and_a_hurried_rollover() {
 
     let metadata = json!({"name": "dead", "annotations": {"coracle.dev/host-key": "lost"}});
     create(&cluster, &json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata}));
+    for (name, version) in [("upstream", "v1.35.0"), ("without-kubelet", "")] {
+        let status = json!({"nodeInfo": {"kubeletVersion": version}});
+        create(
+            &cluster,
+            &json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": status}),
+        );
+    }
+    let expect_refusal = |flag: &str| {
+        let refusal = certs(&cluster, &format!("rotate-ca all {flag}")).err();
+        assert!(
+            refusal.contains("lock these out: node upstream runs another kubelet"),
+            "{refusal}"
+        );
+        assert!(refusal.contains("); node dead is down."), "{refusal}");
+        assert!(!refusal.contains("without-kubelet"), "{refusal}");
+    };
+    expect_refusal("--pace=3s");
     certs(&cluster, "rotate-ca all --step=announce").ok();
     for step in ["switch", "retire"] {
-        let refusal = certs(&cluster, &format!("rotate-ca all --step={step}")).err();
-        assert!(refusal.contains("lock these out: node dead is down."), "{refusal}");
+        expect_refusal(&format!("--step={step}"));
         certs(&cluster, &format!("rotate-ca all --step={step} --force")).ok();
     }
     cluster.kubectl(&["get", "--raw", "/api/v1/nodes/node-2/proxy/pods"]).ok();
     eventually("the end of the old CA", || !opens(&kept));
     assert!(opens(&admin("new")));
+}
+
+#[test]
+fn a_stopped_server_refuses_the_steps_that_lock_agents_out() {
+    let shell = tests::Shell::new();
+    shell.ok("coracle server --data-dir data --runtime none --advertise-address 127.0.0.1 >log 2>&1 </dev/null &
+        until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done");
+    shell.ok("coracle down --data-dir data");
+    let authority = || shell.ok("sha256sum data/pki/ca.*");
+    for flag in ["--pace=1h", "--step=switch", "--step=retire"] {
+        let command = format!("coracle certs rotate-ca all --data-dir data {flag}");
+        let before = authority();
+        let refusal = shell.run(&command).err();
+        assert!(refusal.contains("Start the server") && refusal.contains("--force"), "{refusal}");
+        assert_eq!(authority(), before, "{flag}");
+        shell.ok(&format!("{command} --force"));
+        assert_ne!(authority(), before, "{flag}");
+    }
 }
 
 #[test]

@@ -16,8 +16,18 @@ pub struct KeyChange<'a> {
 #[derive(Clone, Copy)]
 pub enum KeyAction<'a> {
     Renew,
-    Rollover { authorities: &'a [AuthorityKind], step: Step, is_forced: bool },
-    Revoke { authority: AuthorityKind, serial: &'a Serial, reason: Reason },
+    Rollover {
+        authorities: &'a [AuthorityKind],
+        step: Step,
+        /// True if the user has set the time between the automatic steps.
+        is_paced: bool,
+        is_forced: bool,
+    },
+    Revoke {
+        authority: AuthorityKind,
+        serial: &'a Serial,
+        reason: Reason,
+    },
 }
 
 /// Makes the change in one PKI, and prints the result.

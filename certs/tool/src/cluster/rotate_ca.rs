@@ -31,7 +31,7 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "Replace a certificate authority (CA) of a cluster with a new one",
     usage: &[
-        "all|NAME [--data-dir DIR | --cert-dir DIR] [--pace DURATION]",
+        "all|NAME [--data-dir DIR | --cert-dir DIR] [--pace DURATION [--force]]",
         "all|NAME --step announce|switch|retire [--force] [--cert-dir DIR]",
     ],
     help: "NAME is ca, etcd-ca or front-proxy-ca. The command generates a successor and announces it: from\n\
@@ -44,6 +44,7 @@ pub(super) const COMMAND: Command = Command {
            With --step there are no automatic steps. Each step holds for all control planes of the\n\
            cluster, and is refused if a server cannot follow. In a running cluster, switch and retire wait\n\
            up to a minute for all nodes to follow the step before, and are refused if one does not.\n\
+           A stopped server refuses both, and --pace, which also needs all nodes to be up.\n\
            With --cert-dir it reaches no other host:\n\
            announce on one, copy NAME.next.crt, NAME.next.key and sa.next.key to the others, announce\n\
            there; then switch on all, run `{name} renew all` on all, and retire on all.\n\n\
@@ -57,8 +58,9 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let step = call.flags.text(STEP).map(step).transpose()?;
     let pace = pace(call, step)?;
     let is_forced = call.flags.is_on(FORCE);
-    if is_forced && step.is_none() {
-        return Err(Usage::error("--force is for --step: automatic steps wait for no node"));
+    let is_paced = matches!(pace, Some(Pace::Every(_)));
+    if is_forced && step.is_none() && !is_paced {
+        return Err(Usage::error("--force is for --step or --pace"));
     }
     let defaults = Settings::default();
     let settings = Settings {
@@ -68,7 +70,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     };
     let layout = existing(call, Effect::Revokes)?;
     let step = step.unwrap_or(Step::Announce);
-    let action = KeyAction::Rollover { authorities: kinds, step, is_forced };
+    let action = KeyAction::Rollover { authorities: kinds, step, is_paced, is_forced };
     change(call, &layout, action, &|layout| take_step(layout, kinds, &settings, step, pace))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! A switch locks out whoever does not trust the new CA, and a retirement whoever has a certificate of the old one.
 //! Both are therefore refused until all have followed the step before. No node can hold up a revocation.
+//! The steps of `--pace` go by the clock, so such a rollover begins only if all nodes are there to follow.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -80,8 +81,10 @@ impl<'a> Followers<'a> {
 
     /// Refuses a step that would lock somebody out.
     pub fn before(&self, action: KeyAction<'_>) -> anyhow::Result<()> {
-        let KeyAction::Rollover { authorities, step, is_forced } = action else { return Ok(()) };
-        if step == Step::Announce {
+        let KeyAction::Rollover { authorities, step, is_paced, is_forced } = action else {
+            return Ok(());
+        };
+        if step == Step::Announce && !is_paced {
             return Ok(());
         }
         // A server that is down has a refusal of its own, which --force does not lift.
@@ -90,7 +93,17 @@ impl<'a> Followers<'a> {
         }
         let concerns_nodes = authorities.contains(&AuthorityKind::Kubernetes);
         let goal = if concerns_nodes { self.goal_before(step)? } else { None };
+        let subject = if is_paced {
+            "the steps of --pace".to_owned()
+        } else {
+            format!("the step {}", step.name())
+        };
         if goal.is_some() && self.api.is_none() && self.may_have_agents {
+            ensure!(
+                is_forced,
+                "nothing was changed, because this server is stopped, and {subject} could lock its agents \
+                 out. Start the server and repeat the command, or add --force and join any agents anew"
+            );
             eprintln!(
                 "warning: this server is stopped; an agent that misses a step has to join anew"
             );
@@ -98,9 +111,8 @@ impl<'a> Followers<'a> {
         let Some(behind) = self.wait(authorities, goal.as_ref())? else { return Ok(()) };
         ensure!(
             is_forced,
-            "nothing was changed, because the step {} could lock these out: {behind}. Repeat it once they \
-             run, delete the Nodes that are gone for good, or add --force and join them anew",
-            step.name()
+            "nothing was changed, because {subject} could lock these out: {behind}. Repeat the command once \
+             they run, delete the Nodes that are gone for good, or add --force and join them anew"
         );
         eprintln!("warning: these may be locked out until they join anew: {behind}");
         Ok(())
@@ -122,11 +134,14 @@ impl<'a> Followers<'a> {
         Ok(())
     }
 
-    /// `None` for a step that is repeated or out of order.
+    /// `None` for a step that is out of order, and for a repeated switch.
     fn goal_before(&self, step: Step) -> anyhow::Result<Option<Goal>> {
         let kind = AuthorityKind::Kubernetes;
         let read = |name: &str| base::textfile::read(&self.pki.join(name));
         let stage = Standing::read(&self.pki, kind)?.stage;
+        if step == Step::Announce && stage != Stage::Switched {
+            return Ok(Some(Goal::Answers));
+        }
         if step == Step::Switch && stage == Stage::Announced {
             let successor = Certificate::from_pem(&read("ca.next.crt")?)?;
             return Ok(Some(Goal::Trusts(Box::new(successor))));

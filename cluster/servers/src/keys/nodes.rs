@@ -11,6 +11,7 @@ use futures::StreamExt;
 use kubelet_lite::certificate::revocations;
 use kubelet_lite::rest;
 use kubelet_lite::server::NodeCertificates;
+use serde_json::Value;
 
 use super::followers::Laggard;
 
@@ -19,6 +20,8 @@ const MAX_REQUESTS: usize = 32;
 
 /// The state that every node has to reach.
 pub enum Goal {
+    /// It runs a kubelet that follows changes.
+    Answers,
     /// It has these revocation lists.
     Rejects(String),
     /// It trusts this CA.
@@ -30,6 +33,7 @@ pub enum Goal {
 impl Goal {
     fn shortfall(&self, node: &NodeCertificates) -> Option<&'static str> {
         match self {
+            Self::Answers => None,
             Self::Rejects(lists) => {
                 (!revocations::includes(&node.revocations, lists)).then_some("lacks the revocation")
             }
@@ -43,24 +47,44 @@ impl Goal {
         }
     }
 
+    /// The advice for a kubelet that neither follows nor tells what it has.
+    fn foreign_shortfall(&self) -> &'static str {
+        match self {
+            Self::Answers => "runs another kubelet, which you have to update by hand (use --step)",
+            Self::Rejects(_) => "runs another kubelet, which knows no revocations (replace the CA)",
+            Self::Trusts(_) => "runs another kubelet (give it the new ca.crt, then add --force)",
+            Self::HasLeft(_) => "runs another kubelet (give it new certificates, then add --force)",
+        }
+    }
+
     /// Asks the nodes that are not in `done`, and adds those that have reached the goal.
     pub async fn laggards(
         &self,
         admin: &kube::Client,
         done: &mut BTreeSet<String>,
     ) -> anyhow::Result<Vec<Laggard>> {
-        let api = kube::Api::<Node>::all(admin.clone());
-        let mut nodes = bounded(api.list(&Default::default())).await?.items;
+        // The light view of a Node lacks the kubelet's version.
+        let list = bounded(rest::optional::<Value>(admin, "/api/v1/nodes")).await?;
+        let items = list.as_ref().and_then(|list| list["items"].as_array()).context("no list")?;
         let name = |node: &Node| node.metadata.name.clone().unwrap_or_default();
-        // Only a joined kubelet of ours has a host key. That of a control plane reads the PKI itself.
-        nodes.retain(|node| node.metadata.annotations.iter().any(|all| all.contains_key(HOST_KEY)));
+        let mut nodes = Vec::new();
+        let mut laggards = Vec::new();
+        for item in items {
+            let node: Node = serde_json::from_str(&item.to_string())?;
+            // Only a joined kubelet of ours has a host key. That of a control plane reads the PKI itself.
+            if node.metadata.annotations.iter().any(|all| all.contains_key(HOST_KEY)) {
+                nodes.push(node);
+            } else if has_foreign_kubelet(item) {
+                let text = format!("node {} {}", name(&node), self.foreign_shortfall());
+                laggards.push(Laggard { text, is_down: true });
+            }
+        }
         nodes.retain(|node| !done.contains(&name(node)));
         let requests = futures::stream::iter(nodes).map(|node| async move {
             let path = format!("/api/v1/nodes/{}/proxy/certificates", name(&node));
             let answer = bounded(rest::optional::<NodeCertificates>(admin, &path)).await;
             (node, answer)
         });
-        let mut laggards = Vec::new();
         for (node, answer) in requests.buffered(MAX_REQUESTS).collect::<Vec<_>>().await {
             let is_down = answer.as_ref().map_or(!node.is_ready(), Option::is_none);
             let shortfall = match answer {
@@ -78,6 +102,12 @@ impl Goal {
         }
         Ok(laggards)
     }
+}
+
+/// False for a Node to which no kubelet has reported.
+fn has_foreign_kubelet(node: &Value) -> bool {
+    let version = node["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap_or_default();
+    !version.is_empty() && !version.contains("coracle")
 }
 
 async fn bounded<T>(request: impl Future<Output = kube::Result<T>>) -> anyhow::Result<T> {
