@@ -22,14 +22,22 @@ pub fn server(
     client_ca: Option<PathBuf>,
     protocol: Protocol,
 ) -> Result<LiveServer, certs::Error> {
-    let clients = client_ca.map(|path| ClientFiles {
-        revoked: Some(RevocationFile::of_cluster(path.with_file_name(REVOCATION_LISTS))),
-        authorities: Authorities::All(path),
-        demand: ClientAuth::Optional,
-        ..ClientFiles::default()
+    let clients = client_ca.map(|path| {
+        let lists = RevocationFile::of_cluster(path.with_file_name(REVOCATION_LISTS));
+        optional_clients(path, lists)
     });
     let files = ServerFiles::open(purpose, pair, clients, protocol, &ALPN)?;
     Ok(LiveServer::new(files, None))
+}
+
+/// Clients may show a certificate, which must be from `client_ca` and not in `revoked`.
+pub fn optional_clients(client_ca: PathBuf, revoked: RevocationFile) -> ClientFiles {
+    ClientFiles {
+        authorities: Authorities::All(client_ca),
+        revoked: Some(revoked),
+        demand: ClientAuth::Optional,
+        ..ClientFiles::default()
+    }
 }
 
 #[derive(Clone, Debug, clap::Args)]

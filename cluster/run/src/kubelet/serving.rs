@@ -10,14 +10,11 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
 use certs::rotation::REVOCATION_LISTS;
-use certs::{
-    Authorities, ClientAuth, ClientFiles, LiveServer, PairFiles, Protocol, RevocationFile,
-    Revocations, ServerFiles,
-};
+use certs::{LiveServer, PairFiles, Protocol, RevocationFile, Revocations, ServerFiles};
 use http_server::{Limits, Security};
 use kubelet_lite::{KubeletServer, Nodes};
 use local::address::listen;
-use settings::tls::ALPN;
+use settings::tls::{ALPN, optional_clients};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -57,12 +54,7 @@ impl Serving {
         let listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
         let lists = RevocationFile::of_cluster(self.cert_dir.join(REVOCATION_LISTS));
         let revocations = Revocations::open(lists.clone())?;
-        let clients = ClientFiles {
-            authorities: Authorities::All(self.authorities.clone()),
-            revoked: Some(lists),
-            demand: ClientAuth::Optional,
-            ..ClientFiles::default()
-        };
+        let clients = optional_clients(self.authorities.clone(), lists);
         let files =
             ServerFiles::open("the kubelet", pair, Some(clients), self.protocol.clone(), &ALPN);
         let tls = LiveServer::new(files.context("cannot serve")?, Some(revocations.clone()));
