@@ -161,7 +161,7 @@ impl Survey<'_, '_> {
         }
     }
 
-    /// What a salvage or a rebuild has set aside. Only a cluster that runs is known to do without it.
+    /// Stores that a salvage or a rebuild has set aside. Only a cluster that runs is known to do without them.
     fn damaged_stores(&mut self) {
         let store = data_dir::store_path(self.path);
         let names = files::names(&store).unwrap_or_default();
