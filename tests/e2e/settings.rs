@@ -226,3 +226,31 @@ fn a_server_keeps_its_secrets_in_an_upgrade_and_a_rollback() {
     }
     shell.refuses("coracle down; coracle start", "add --agent-token");
 }
+
+#[test]
+fn no_start_revives_a_deleted_agent_token() {
+    let shell = Shell::new().with_data_dir("data");
+    let start = |flag: &str| {
+        shell.ok(&format!(
+            ": >log; coracle server --runtime none --advertise-address 127.0.0.1 {flag} >log 2>&1 </dev/null &"
+        ));
+        eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+        shell.ok("coracle token ls")
+    };
+    let deleted = "abcdef.0123456789abcdef";
+    assert!(start(&format!("--agent-token {deleted}")).contains(deleted));
+    shell.ok("coracle token rm abcdef $(cut -c1-6 data/agent-token); coracle down");
+
+    shell.ok(&format!("rm data/agent-token; echo {deleted} >chosen"));
+    let listed = start("--agent-token-file chosen");
+    assert!(!listed.contains("agent-token"), "{listed}");
+    let log = shell.ok("coracle down; cat log");
+    assert!(log.contains("abcdef was deleted; remove the") && !log.contains(deleted), "{log}");
+
+    let new = "abcdef.fedcba9876543210";
+    shell.ok(&format!("echo {new} >chosen"));
+    assert!(start("--agent-token-file chosen").contains(new));
+    shell.ok(&format!("coracle down; echo {deleted} >chosen"));
+    assert!(!start("--agent-token-file chosen").contains(deleted));
+    shell.ok("coracle down; grep -q 'another token has the ID abcdef' log");
+}

@@ -6,6 +6,7 @@
 use self::life::Server;
 
 pub mod agent;
+mod agent_tokens;
 mod arguments;
 mod commands;
 mod duties;

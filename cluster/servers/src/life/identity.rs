@@ -55,7 +55,11 @@ pub fn token(
         return Ok(given.or(kept));
     }
     if differs {
-        tracing::warn!("the token of the command line is not used: {} has another", path.display());
+        tracing::warn!(
+            "the token of the command line is not used: {} has another; remove the setting, or \
+             change the cluster's token with `coracle token rotate --new-token`",
+            path.display()
+        );
     }
     Ok(kept.or(given))
 }

@@ -14,6 +14,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::Server;
+use crate::agent_tokens::AgentToken;
 use crate::duties::{label_node, provisioner};
 use crate::listener::Listener;
 use crate::membership::Membership;
@@ -50,11 +51,11 @@ impl Server<'_> {
             has_volumes: volumes.is_some(),
             reports_keys: true,
         };
+        self.admit_chosen_agent_token(cluster, &roster).await?;
         let (listed, ()) = tokio::try_join!(
             self.put_record(cluster, &roster, &record),
             self.create_agent_token(cluster)
         )?;
-        self.admit_chosen_agent_token(cluster).await?;
         let (store, serving) = (self.member.get().cloned(), peers.serving());
         self.listen(
             cluster,
@@ -165,13 +166,19 @@ impl Server<'_> {
             Ok(former) => former.secret == token.secret,
             Err(_) => self.flags.server.is_some() && self.token.is_some(),
         };
-        let secret = (!is_created).then_some(own.agent_secret()?);
+        let new = (!is_created).then_some(AgentToken {
+            token: token.clone(),
+            secret: own.agent_secret()?,
+            source: "the file agent-token",
+            way_out: "`coracle token rotate` replaces it",
+            may_be_unrecorded: false,
+        });
         let authorities = pins::authorities(self.data_dir.path())?;
         let file = (self.data_dir.path().join(AGENT_FILE), token, authorities);
-        let with = (cluster.admin(), secret, file);
-        now_or_later(&self.presence, "agent-token", with, |(admin, secret, file)| async move {
-            if let Some(secret) = secret {
-                run::bootstrap_token::ensure(&admin, &secret).await?;
+        let with = (cluster.admin(), cluster.store.shared(), new, file);
+        now_or_later(&self.presence, "agent-token", with, |(admin, store, new, file)| async move {
+            if let Some(new) = new {
+                new.create_once(admin, store).await?;
             }
             let (path, token, authorities) = file;
             token.write(&path, &authorities)
@@ -179,12 +186,25 @@ impl Server<'_> {
         .await
     }
 
-    /// It stays valid until `coracle token delete`, as other tokens do.
-    async fn admit_chosen_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
+    /// Must precede [`Self::put_record`], because the former record tells which release ran here last.
+    async fn admit_chosen_agent_token(
+        &self,
+        cluster: &ControlPlane,
+        roster: &Roster,
+    ) -> anyhow::Result<()> {
         let Some(token) = &self.agent_token else { return Ok(()) };
-        let with = (cluster.admin(), token.chosen_agent_secret()?);
-        now_or_later(&self.presence, "agent-token", with, |(admin, secret)| async move {
-            run::bootstrap_token::ensure(&admin, &secret).await
+        // The releases that report no keys are also those that keep no fingerprints of tokens.
+        let is_outdated = |record: &Record| record.name == self.name() && !record.reports_keys;
+        let chosen = AgentToken {
+            token: token.for_agents(),
+            secret: token.chosen_agent_secret()?,
+            source: "--agent-token",
+            way_out: "remove the setting, or set a new token from `coracle token generate`",
+            may_be_unrecorded: roster.list().await?.iter().any(is_outdated),
+        };
+        let with = (cluster.admin(), cluster.store.shared(), chosen);
+        now_or_later(&self.presence, "agent-token", with, |(admin, store, chosen)| {
+            chosen.create_once(admin, store)
         })
         .await
     }
