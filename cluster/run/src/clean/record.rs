@@ -22,6 +22,8 @@ const LOCK_PAUSE: Duration = Duration::from_millis(50);
 pub struct Record {
     /// Directory whose `network.json` has the tag.
     pub runtime_dir: PathBuf,
+    /// Device and inode of that directory, which a rename keeps and a copy lacks. `None` from an earlier release.
+    pub inode: Option<(u64, u64)>,
     pub pid: u32,
     /// Inode of the namespace with its bridge.
     pub network_namespace: u64,
@@ -60,6 +62,10 @@ pub fn read(tag: &str) -> Option<Record> {
 
 pub fn exists(tag: &str) -> bool {
     path(tag).exists()
+}
+
+pub fn is_held(tag: &str) -> bool {
+    matches!(look_up(tag), Entry::Held(_))
 }
 
 pub fn look_up(tag: &str) -> Entry {

@@ -4,9 +4,12 @@
 //! cgroups and interfaces of running pods, which a recovery would tear down. [`PodNetwork::read`] therefore hides such
 //! a network from every command, until a start has discarded the sandboxes and written a new tag, in that order.
 
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use container_runtime::containers::leftovers::Shim;
 use kubelet_lite::runtime::host::tree;
 use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
@@ -15,9 +18,58 @@ use settings::node::network::AssignedRanges;
 
 use super::pod_network::PodNetwork;
 use crate::clean;
+use crate::host::socket;
+
+/// The owner of a tag that a directory has only by being a copy.
+pub(super) enum Owner {
+    /// The original's runtime directory.
+    Directory(PathBuf),
+    /// A process of an original that is no longer at the path where it started.
+    Process(u32),
+}
+
+/// `None` if `network` is its directory's own.
+pub(super) fn owner(network: &PodNetwork) -> Option<Owner> {
+    original(network).map(Owner::Directory).or_else(|| foreign_process(network).map(Owner::Process))
+}
+
+pub(super) fn inode(directory: &Path) -> Option<(u64, u64)> {
+    directory.metadata().ok().map(|found| (found.dev(), found.ino()))
+}
+
+/// A process that uses the tag of `network` from another directory, whatever that is called by now.
+fn foreign_process(network: &PodNetwork) -> Option<u32> {
+    let names = network.names();
+    let Some(record) = clean::read_record(names.tag()) else {
+        return foreign_shim(&network.directory);
+    };
+    let is_foreign = match record.inode {
+        Some(theirs) => inode(&network.directory) != Some(theirs),
+        None => foreign_shim(&network.directory).is_some(),
+    };
+    (is_foreign && clean::is_record_held(names.tag())).then_some(record.pid)
+}
+
+/// A running shim whose sandbox was copied to `runtime_dir`. A socket answers after a rename, but its copy does not.
+fn foreign_shim(runtime_dir: &Path) -> Option<u32> {
+    let mut foreign = None;
+    for shim in Shim::all() {
+        let Some(id) = shim.sandbox.file_name() else { continue };
+        let sandbox = runtime_dir.join("sandboxes").join(id);
+        if !sandbox.exists() || files::is_same(&sandbox, &shim.sandbox) {
+            continue;
+        }
+        match socket::connect_blocking(&sandbox.join("shim.sock")).map_err(|error| error.kind()) {
+            Err(ErrorKind::ConnectionRefused | ErrorKind::NotFound) => foreign = Some(shim.pid),
+            Err(_) => {}
+            Ok(_) => return None,
+        }
+    }
+    foreign?.try_into().ok()
+}
 
 /// The other runtime directory to which the tag of `network` belongs, if there is one.
-pub(super) fn original(network: &PodNetwork) -> Option<PathBuf> {
+fn original(network: &PodNetwork) -> Option<PathBuf> {
     let names = network.names();
     let is_other = |other: &PathBuf| !files::is_same(other, &network.directory);
     if let Some(record) = clean::read_record(names.tag()) {
@@ -40,13 +92,21 @@ pub(super) fn discard_pods(
     network: &PodNetwork,
     assigned: &AssignedRanges,
 ) -> anyhow::Result<bool> {
-    let Some(original) = original(network) else { return Ok(false) };
-    let original = files::parent(&original).display();
+    let (original, place) = match owner(network) {
+        None => return Ok(false),
+        Some(Owner::Directory(directory)) => {
+            let place = files::parent(&directory).display().to_string();
+            (place.clone(), place)
+        }
+        Some(Owner::Process(pid)) => {
+            (format!("the moved directory of process {pid}"), "DIR".to_owned())
+        }
+    };
     let path = files::parent(&network.directory);
     ensure!(
         assigned.own.is_none() && !data_dir::may_have_peers(path),
         "{} and {original} are copies of one node, whose pods would run twice; stop the other and its pods with \
-         `coracle down --data-dir {original}`",
+         `coracle down --data-dir {place}`",
         path.display()
     );
     tracing::info!("this directory gets a new pod network, because {original} has the same one");

@@ -100,6 +100,7 @@ impl PodNetwork {
         }
         let record = clean::Record {
             runtime_dir: runtime_dir.to_owned(),
+            inode: copied::inode(runtime_dir),
             pid: std::process::id(),
             network_namespace: clean::network_namespace(),
             pid_namespace: clean::pid_namespace(),
@@ -141,7 +142,7 @@ impl PodNetwork {
 
     /// The network of a runtime directory, if it has one of its own. A copy has none until it runs containers.
     pub fn read(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
-        Ok(Self::read_file(runtime_dir)?.filter(|network| copied::original(network).is_none()))
+        Ok(Self::read_file(runtime_dir)?.filter(|network| copied::owner(network).is_none()))
     }
 
     /// The content of a runtime directory's file, whose tag may be another directory's.
