@@ -213,15 +213,51 @@ fn the_copy_of_a_running_cluster_runs_its_own_pods() {
     let before = traces();
     // The pause stands for a snapshot of the file system.
     shell.ok("pid=$(cat clusters/first/data/lock); trap 'kill -CONT $pid' EXIT; kill -STOP $pid
-        cp -a clusters/first clusters/second; cp -a clusters/first clusters/third");
+        cp -a clusters/first clusters/second; cp -a clusters/first clusters/third
+        cp -a clusters/first clusters/fourth");
     shell.ok("coracle down --cluster second; coracle start second");
     eventually("the copy's pod", || shell.run("kubectl exec web -- rm /d/file").succeeded());
     shell.ok("coracle down --cluster second; coracle rm second");
     assert_eq!(traces(), before);
     shell.ok(&format!("{in_original} cat /d/file /mark"));
 
+    // The pause keeps the original from creating files at its former path.
+    shell.ok("pid=$(cat clusters/first/data/lock); kill -STOP $pid; mv clusters/first renamed
+        trap 'mv -T renamed clusters/first; kill -CONT $pid' EXIT
+        export KUBECONFIG=$HOME/other; coracle up -d --cluster fourth; coracle down --cluster fourth");
+    assert_eq!(traces(), before);
+    shell.ok(&format!("{in_original} cat /d/file /mark"));
+
     shell.ok("coracle down --cluster first; coracle start third");
     shell.refuses(&format!("kubectl --context {context} get pods"), "refused");
+}
+
+#[test]
+fn copies_and_restored_backups_leave_the_ports_to_their_original() {
+    let shell = Shell::new();
+    let ports = |arguments: &str| {
+        let text = shell.ok(&format!(
+            "set -- {arguments}; {UP} --data-dir $@ >&2; cat $1/run.json; coracle down --data-dir $1 >&2"
+        ));
+        let run: serde_json::Value = serde_json::from_str(&text).expect("run.json");
+        (run["apiserver"].clone(), run["client"].clone())
+    };
+    let original = ports("a");
+    // The second start records the port among the settings.
+    assert_eq!(ports("a"), original);
+    shell.ok("cp -a a copy; cp -a a chosen; coracle backup --data-dir a a.tar.gz");
+    let advice = shell.ok("coracle restore --data-dir restored a.tar.gz");
+    assert!(!advice.contains("--secure-port"), "{advice}");
+    for copy in ["copy", "restored"] {
+        let (api, store) = ports(copy);
+        assert!(api != original.0 && store != original.1, "{copy}: {api} {store}");
+        assert_eq!(ports(copy).0, api, "{copy} keeps its new port");
+    }
+    assert_eq!(ports("chosen --secure-port 6443").0, original.0);
+    shell.ok("mv a moved");
+    assert_eq!(ports("moved"), original);
+    shell.ok("coracle rm --data-dir moved; coracle restore --data-dir heir a.tar.gz");
+    assert_eq!(ports("heir"), original);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 pub use self::claim::*;
 pub use self::layout::{Entry, InBackup, OnRemoval, is_own, matches};
-pub use self::origin::{is_copy, original};
+pub use self::origin::{is_copy, original, source};
 use crate::files::{self, cannot};
 
 /// The default for root, and so for services.
@@ -103,6 +103,12 @@ pub fn holder(path: &Path) -> Option<u32> {
 pub fn running(path: &Path) -> Option<Running> {
     let running: Running = files::read_json(&Entry::Run.at(path)).ok()?;
     (holder(path) == Some(running.pid)).then_some(running)
+}
+
+/// The port of the API at the last start, to which the cluster's kubeconfigs lead.
+pub fn last_port(path: &Path) -> Option<u16> {
+    let admin = crate::kubeconfig::read(&path.join(KUBECONFIG)).ok()?;
+    admin["clusters"][0]["cluster"]["server"].as_str()?.parse::<http::Uri>().ok()?.port_u16()
 }
 
 /// Keeps the cluster from starting until the file is dropped.

@@ -48,6 +48,15 @@ pub fn original(path: &Path) -> Option<PathBuf> {
     (!files::is_same(place, path) && read(place).as_ref() == Some(&text)).then(|| place.to_owned())
 }
 
+/// The directory from which `path` was copied or restored, for as long as it has that cluster. Unlike [`original`],
+/// this outlasts the first start.
+pub fn source(path: &Path) -> Option<PathBuf> {
+    let source = original(path).or_else(|| super::volumes::Origin::read(path).ok()??.copy_of)?;
+    let identities = super::identity(path).zip(super::identity(&source));
+    let is_replaced = identities.is_some_and(|(own, theirs)| own != theirs);
+    (super::exists(&source) && !is_replaced && !files::is_same(&source, path)).then_some(source)
+}
+
 /// True if the directory's last start was at its present path.
 pub(super) fn is_in_place(path: &Path) -> bool {
     let Ok(place) = path.canonicalize() else { return false };

@@ -110,7 +110,9 @@ impl Cluster {
         let mut record = Record { role: Role::Up, values };
         let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
         // A copy has the keys of its original, whose context would lead to it on the same port.
-        let is_originals = self.has_own_directory() && data_dir::is_copy(&self.local.data_dir);
+        let path = &self.local.data_dir;
+        let originals_port = data_dir::source(path).and_then(|source| data_dir::last_port(&source));
+        let is_originals = data_dir::is_copy(path) || originals_port == Some(saved.port);
         let last = Some(saved.port).filter(|port| *port != 0 && !is_originals).filter(is_free);
         let any = self.has_own_directory().then_some(0);
         let of_store = if record.external_etcd()?.is_some() { None } else { any };

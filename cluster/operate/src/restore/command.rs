@@ -201,7 +201,7 @@ fn restore_backup(
     if let Some(error) = check(&unpacked)? {
         eprintln!("warning: the backup is incomplete: {}", local::output::error_text(&error));
     }
-    let record = prepare(&staging, &unpacked, cluster)?;
+    let mut record = prepare(&staging, &unpacked, cluster)?;
     if has_pods {
         staging.stop_pods()?;
     }
@@ -217,6 +217,13 @@ fn restore_backup(
     }
     note_lost_settings(replaced, &record, manifest);
     inputs::note_omissions(&record);
+    // In the printed command, the original's port would count as the user's choice.
+    if manifest.has_automatic_port
+        && record.role == settings::Role::Up
+        && data_dir::source(path).is_some()
+    {
+        record.values.take("secure-port");
+    }
     for (copy, place) in &manifest.inputs.of_host {
         let copy = path.join(copy);
         if copy.is_dir() {

@@ -42,7 +42,8 @@ impl Ports {
         }
         // No other store reaches the members.
         let unshared = Settings { peer_port: Some(0), ..options.clone() };
-        let Listeners { apiserver, urls, etcd, mut notes, .. } = Listeners::bind(&unshared).await?;
+        let Listeners { apiserver, urls, etcd, mut notes, .. } =
+            Listeners::bind(&unshared, local::files::parent(runtime_dir)).await?;
         let listeners = apiserver.map(|api| (api, API_PORT)).into_iter();
         let listeners = listeners.chain(etcd.map(|etcd| (etcd.client, STORE_PORT)));
         let relayed = |(listener, port): (TcpListener, u16)| {

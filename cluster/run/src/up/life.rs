@@ -133,7 +133,7 @@ impl Life<'_> {
 
     async fn start(&self, controls: Router, signals: &mut Signals) -> anyhow::Result<Running> {
         let Self { role, supervisor, options, data_dir, .. } = *self;
-        let mut listeners = Listeners::bind(options).await?;
+        let mut listeners = Listeners::bind(options, data_dir.path()).await?;
         let mut services = Services::bind(options, &data_dir.runtime(), supervisor.stage()).await?;
         let registry =
             LocalRegistry::start(options.local_registry, data_dir.path(), supervisor.stage())?;

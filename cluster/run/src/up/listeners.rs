@@ -2,14 +2,19 @@
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 
 use anyhow::{anyhow, bail};
 use local::address::local_url;
+use local::data_dir;
+use settings::Role;
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 
 use super::part_ports::StorePages;
+use crate::isolated::inside;
 
+const API_PORT: u16 = 6443;
 /// Default port of a kubelet. If another cluster on this host uses it, any free port is taken: clients
 /// read the port from the Node object.
 const KUBELET_PORT: u16 = 10250;
@@ -52,13 +57,24 @@ struct Port {
 }
 
 impl Listeners {
-    pub async fn bind(options: &Settings) -> anyhow::Result<Self> {
+    pub async fn bind(options: &Settings, path: &Path) -> anyhow::Result<Self> {
         let ip = options.bind_address;
+        // A copy has the keys of its original, whose clients would not notice that they write to the wrong cluster.
+        // The ports of a server are known to other hosts, and those of an isolated node are not the machine's.
+        let may_move = options.record.role == Role::Up && !inside::is_inside();
+        let original = data_dir::source(path).filter(|_| may_move);
+        let originals_port = original.as_deref().and_then(data_dir::last_port);
+        let [api, client, peer] = if original.is_some() {
+            let is_own = |port: &u16| *port != API_PORT && Some(*port) != originals_port;
+            [data_dir::last_port(path).filter(is_own).unwrap_or(0), 0, 0]
+        } else {
+            [API_PORT, 2379, 2380]
+        };
         let port = |flag, purpose, given, default| Port { flag, purpose, given, default };
-        let mut ports = vec![port("--secure-port", "the API", options.secure_port, 6443)];
+        let mut ports = vec![port("--secure-port", "the API", options.secure_port, api)];
         if !options.no_etcd_listener && !options.etcd.is_external() {
-            ports.push(port("--client-port", "the store", options.client_port, 2379));
-            ports.push(port("--peer-port", "the store's peer port", options.peer_port, 2380));
+            ports.push(port("--client-port", "the store", options.client_port, client));
+            ports.push(port("--peer-port", "the store's peer port", options.peer_port, peer));
         }
         let insecure = options.insecure.bind().await?;
         let (listeners, mut notes) = bind_all(ip, &ports).await?;
@@ -81,6 +97,12 @@ impl Listeners {
             peer: etcd.as_ref().map(|etcd| local_url(&etcd.peer)).transpose()?,
         };
         let port = apiserver.local_addr()?.port();
+        if let Some(original) = original.filter(|_| originals_port == Some(port)) {
+            notes.push(format!(
+                "this copy answers the clients of {}, which also has port {port}; choose another with --secure-port",
+                original.display()
+            ));
+        }
         Ok(Self { apiserver: Some(apiserver), port, urls, kubelet, insecure, etcd, notes })
     }
 }
