@@ -97,6 +97,17 @@ impl Listeners {
             peer: etcd.as_ref().map(|etcd| local_url(&etcd.peer)).transpose()?,
         };
         let port = apiserver.local_addr()?.port();
+        let has_left_port = originals_port != Some(port) && data_dir::last_port(path) != Some(port);
+        if let Some(original) = &original
+            && has_left_port
+            && options.secure_port.is_none()
+        {
+            notes.push(format!(
+                "this copy leaves the ports of {} to that cluster; to take its place, set --secure-port and \
+                 --client-port",
+                original.display()
+            ));
+        }
         if let Some(original) = original.filter(|_| originals_port == Some(port)) {
             notes.push(format!(
                 "this copy answers the clients of {}, which also has port {port}; choose another with --secure-port",
