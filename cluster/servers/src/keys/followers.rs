@@ -111,8 +111,9 @@ impl<'a> Followers<'a> {
         let Some(behind) = self.wait(authorities, goal.as_ref())? else { return Ok(()) };
         ensure!(
             is_forced,
-            "nothing was changed, because {subject} could lock these out: {behind}. Repeat the command once \
-             they run, delete the Nodes that are gone for good, or add --force and join them anew"
+            "nothing was changed, because {subject} could lock these out: {behind}. If nodes are down, \
+             repeat the command once they run, delete those that are gone for good, or add --force and join them \
+             anew"
         );
         eprintln!("warning: these may be locked out until they join anew: {behind}");
         Ok(())
