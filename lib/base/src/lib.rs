@@ -1,4 +1,4 @@
-//! The basics that every crate shares: files, durations, time, the clock, tasks, metrics and errors as text.
+//! The basics that every crate shares: files, durations, time, the clock, tasks, sorting, metrics and errors as text.
 
 pub mod clock;
 pub mod duration;
@@ -7,6 +7,7 @@ pub mod file;
 pub mod memory;
 pub mod metrics;
 pub mod oom;
+pub mod order;
 pub mod process;
 pub mod spare;
 pub mod stall;

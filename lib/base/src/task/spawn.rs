@@ -81,7 +81,8 @@ impl<T: 'static> Future for Task<T> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let polled = Pin::new(&mut self.handle).poll(context);
-        polled.map_ok(|result| *result.downcast().expect("a task has the type of its work's result"))
+        polled
+            .map_ok(|result| *result.downcast().expect("a task has the type of its work's result"))
     }
 }
 
