@@ -21,6 +21,7 @@ pub mod local_volume;
 pub mod metrics;
 pub mod placement;
 pub mod queue;
+mod resource_type;
 
 pub use cache::{Cache, Delta};
 pub use connect::{Connector, connector, in_process};
@@ -29,3 +30,4 @@ pub use errors::readable;
 pub use event::{EventRate, EventRecorder, EventType};
 pub use key::ObjectKey;
 pub use queue::{WorkQueue, run_workers};
+pub use resource_type::ResourceType;

@@ -1,6 +1,6 @@
 //! The feed of a kind's objects: list, watch from there, resume, and list again after a 410.
 //!
-//! The loop is compiled once. Only parsing, behind [`Sink`], is compiled for each kind.
+//! The loop is compiled once. All caches share one type of [`Sink`], and differ only in its decoder.
 
 use std::time::Duration;
 
@@ -16,11 +16,13 @@ use serde_json::value::RawValue;
 use tokio::time::Instant;
 
 use crate::backoff::{Backoff, Bounds};
-use crate::{Decode, list};
+use crate::{Decode, ResourceType, list};
 
-/// Longest silence of a watch. The server ends one after 290 s (kube's default), so a watch that is
-/// silent for longer is dead.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
+/// Time after which the server ends a watch, unless the options name another. It is kube's default.
+const WATCH_SECONDS: u32 = 290;
+
+/// A watch that is silent for this much longer than the server lets it last is dead.
+const IDLE_MARGIN: Duration = Duration::from_secs(10);
 
 /// A list and watch that lasted this long resets the back-off. A shorter one is backed off from,
 /// error or not: otherwise a server that ends every watch would be hammered.
@@ -39,6 +41,47 @@ pub struct Config {
 impl Config {
     pub fn fields(selector: &str) -> Self {
         Self { field_selector: Some(selector.to_owned()), ..Self::default() }
+    }
+}
+
+type ErrorHandler = Box<dyn FnMut(&(dyn std::error::Error + 'static)) -> Option<Duration> + Send>;
+
+/// How a feed renews its watches and deals with failures.
+pub struct Options {
+    /// Time after which the server is to end each watch. kube refuses 295 and more.
+    pub watch_seconds: Option<u32>,
+    /// Called with each failure of a list or a watch. A pause that it returns replaces the feed's own back-off.
+    pub on_error: ErrorHandler,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { watch_seconds: None, on_error: Box::new(|_| None) }
+    }
+}
+
+/// The objects that a feed lists and watches.
+pub struct Source {
+    client: Client,
+    path: String,
+    is_metadata_only: bool,
+    config: Config,
+}
+
+impl Source {
+    /// The selected objects of a namespace, or of the cluster if `namespace` is empty.
+    pub fn new(client: &Client, resource: ResourceType, namespace: &str, config: Config) -> Self {
+        Self {
+            client: client.clone(),
+            path: resource.path(namespace),
+            is_metadata_only: false,
+            config,
+        }
+    }
+
+    pub(super) fn from_api<K: Resource>(api: Api<K>, config: Config) -> Self {
+        let path = api.resource_url().to_owned();
+        Self { client: api.into_client(), path, is_metadata_only: K::metadata_api(), config }
     }
 }
 
@@ -87,71 +130,120 @@ pub enum Event<K> {
 pub fn follow<K: Resource + Decode + 'static>(
     api: Api<K>,
     config: Config,
-    mut handle: impl FnMut(Event<K>) + Send + 'static,
+    handle: impl FnMut(Event<K>) + Send + 'static,
 ) -> BoxFuture<'static, ()> {
+    follow_with(api, config, Options::default(), handle)
+}
+
+/// As [`follow`], with other options than those of a cache.
+pub fn follow_with<K: Resource + Decode + 'static>(
+    api: Api<K>,
+    config: Config,
+    options: Options,
+    handle: impl FnMut(Event<K>) + Send + 'static,
+) -> BoxFuture<'static, ()> {
+    let decode = |json: &str| {
+        let object = K::decode(json)?;
+        Ok(Decoded { version: object.meta().resource_version.clone(), object })
+    };
+    follow_decoded(Source::from_api(api, config), options, Box::new(decode), Box::new(handle))
+}
+
+/// An object, with the resourceVersion that the server gave it.
+pub(super) struct Decoded<T> {
+    pub object: T,
+    pub version: Option<String>,
+}
+
+pub(super) type Decoder<T> = Box<dyn Fn(&str) -> serde_json::Result<Decoded<T>> + Send>;
+
+type Handler<T> = Box<dyn FnMut(Event<T>) + Send>;
+
+/// As [`follow`], with the objects in the form that `decode` gives them.
+pub(super) fn follow_decoded<T: 'static>(
+    source: Source,
+    options: Options,
+    decode: Decoder<T>,
+    handle: Handler<T>,
+) -> BoxFuture<'static, ()> {
+    feed(source, options, Box::new(Parser { decode, handle }))
+}
+
+fn feed(source: Source, options: Options, mut sink: Box<dyn Sink>) -> BoxFuture<'static, ()> {
+    let Source { client, path, is_metadata_only, config } = source;
     // A kind that the emulated version lacks has no objects.
-    if !base::version::Minor::current()
-        .serves(api.resource_url().rsplit('/').next().unwrap_or_default())
-    {
-        [Event::ListStarted, Event::ListEnded].into_iter().for_each(&mut handle);
+    if !base::version::Minor::current().serves(path.rsplit('/').next().unwrap_or_default()) {
+        sink.start_list();
+        sink.end_list();
         return Box::pin(std::future::pending());
     }
-    let (requests, sink) = (Request::new(api.resource_url()), Parser::<K>(Box::new(handle)));
-    let (client, is_metadata_only) = (api.into_client(), K::metadata_api());
-    Box::pin(Feed { client, requests, is_metadata_only, config, sink: Box::new(sink) }.run())
+    let requests = Request::new(path);
+    Box::pin(Feed { client, requests, is_metadata_only, config, options, sink }.run())
 }
 
 /// The receiver of a feed of any kind.
 trait Sink: Send {
     fn start_list(&mut self);
     fn add_listed(&mut self, json: &str) -> serde_json::Result<()>;
-    fn end_list(&mut self, version: &str);
-    /// Applies one line of a watch, and returns its resourceVersion.
-    fn apply(&mut self, line: &str) -> Result<String, FeedError>;
+    fn end_list(&mut self);
+    /// Returns the object's resourceVersion, as `delete` does.
+    fn change(&mut self, json: &str) -> Result<String, FeedError>;
+    fn delete(&mut self, json: &str) -> Result<String, FeedError>;
+    fn reach(&mut self, version: &str);
 }
 
-struct Parser<K>(Box<dyn FnMut(Event<K>) + Send>);
+struct Parser<T> {
+    decode: Decoder<T>,
+    handle: Handler<T>,
+}
 
-impl<K> Parser<K> {
-    fn reach(&mut self, version: &str) {
-        self.0(Event::Reached(version.parse().unwrap_or(0)));
+impl<T> Parser<T> {
+    fn report(&mut self, json: &str, event: fn(T) -> Event<T>) -> Result<String, FeedError> {
+        let Decoded { object, version } = (self.decode)(json)?;
+        let version = version.ok_or(FeedError::NoResourceVersion)?;
+        (self.handle)(event(object));
+        Ok(version)
     }
 }
 
-impl<K: Resource + Decode> Sink for Parser<K> {
+impl<T> Sink for Parser<T> {
     fn start_list(&mut self) {
-        self.0(Event::ListStarted);
+        (self.handle)(Event::ListStarted);
     }
 
     fn add_listed(&mut self, json: &str) -> serde_json::Result<()> {
-        self.0(Event::Listed(K::decode(json)?));
+        let object = (self.decode)(json)?.object;
+        (self.handle)(Event::Listed(object));
         Ok(())
     }
 
-    fn end_list(&mut self, version: &str) {
-        self.0(Event::ListEnded);
-        self.reach(version);
+    fn end_list(&mut self) {
+        (self.handle)(Event::ListEnded);
     }
 
-    fn apply(&mut self, line: &str) -> Result<String, FeedError> {
-        let mut tell = |json: &RawValue, event: fn(K) -> Event<K>| {
-            let object = K::decode(json.get())?;
-            let version =
-                object.meta().resource_version.clone().ok_or(FeedError::NoResourceVersion)?;
-            self.0(event(object));
-            Ok::<_, FeedError>(version)
-        };
-        let version = match read_event(line)? {
-            WatchEvent::Added(object) | WatchEvent::Modified(object) => {
-                tell(object, Event::Changed)?
-            }
-            WatchEvent::Deleted(object) => tell(object, Event::Deleted)?,
-            WatchEvent::Bookmark(bookmark) => bookmark.metadata.resource_version,
-            WatchEvent::Error(status) => return Err(FeedError::Status(status)),
-        };
-        self.reach(&version);
-        Ok(version)
+    fn change(&mut self, json: &str) -> Result<String, FeedError> {
+        self.report(json, Event::Changed)
     }
+
+    fn delete(&mut self, json: &str) -> Result<String, FeedError> {
+        self.report(json, Event::Deleted)
+    }
+
+    fn reach(&mut self, version: &str) {
+        (self.handle)(Event::Reached(version.parse().unwrap_or(0)));
+    }
+}
+
+/// Applies one line of a watch, and returns its resourceVersion.
+fn apply(sink: &mut dyn Sink, line: &str) -> Result<String, FeedError> {
+    let version = match read_event(line)? {
+        WatchEvent::Added(object) | WatchEvent::Modified(object) => sink.change(object.get())?,
+        WatchEvent::Deleted(object) => sink.delete(object.get())?,
+        WatchEvent::Bookmark(bookmark) => bookmark.metadata.resource_version,
+        WatchEvent::Error(status) => return Err(FeedError::Status(status)),
+    };
+    sink.reach(&version);
+    Ok(version)
 }
 
 /// serde's own reading of the enum cannot borrow an object that comes before its type.
@@ -178,6 +270,7 @@ struct Feed {
     requests: Request,
     is_metadata_only: bool,
     config: Config,
+    options: Options,
     sink: Box<dyn Sink>,
 }
 
@@ -187,6 +280,7 @@ impl Feed {
         loop {
             let started = Instant::now();
             let ended = catch_panic(self.step(&mut position)).await;
+            let mut pause = None;
             if let Err(error) = ended.unwrap_or_else(|panic| Err(panic.into())) {
                 let resource = &self.requests.url_path;
                 let is_fault = match &error {
@@ -197,12 +291,15 @@ impl Feed {
                     true => tracing::warn!(resource, %error, "cache feed interrupted"),
                     false => tracing::debug!(resource, %error, "cache feed interrupted"),
                 }
+                pause = (self.options.on_error)(&error);
                 // After a 410 the server no longer has the history to go on from there.
                 if is_fault || matches!(&error, FeedError::Status(status) if status.code == 410) {
                     position = None;
                 }
             }
-            if started.elapsed() >= MIN_STABLE_STEP {
+            if let Some(pause) = pause {
+                tokio::time::sleep(pause).await;
+            } else if started.elapsed() >= MIN_STABLE_STEP {
                 backoff.reset();
             } else {
                 tokio::time::sleep(backoff.next(rand::random())).await;
@@ -218,20 +315,23 @@ impl Feed {
             None => position.insert(self.list().await?),
         };
         let Config { label_selector, field_selector } = self.config.clone();
+        let seconds = self.options.watch_seconds.unwrap_or(WATCH_SECONDS);
+        let idle_timeout = Duration::from_secs(seconds.into()) + IDLE_MARGIN;
         let params = WatchParams {
             label_selector,
             field_selector,
             bookmarks: true,
+            timeout: Some(seconds),
             ..WatchParams::default()
         };
         let watch = if self.is_metadata_only { Request::watch_metadata } else { Request::watch };
         let mut request = watch(&self.requests, &params, version)?;
         request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
         let mut lines = self.client.request_stream(request).await?.lines().boxed();
-        while let Ok(Some(line)) = tokio::time::timeout(IDLE_TIMEOUT, lines.next()).await {
+        while let Ok(Some(line)) = tokio::time::timeout(idle_timeout, lines.next()).await {
             match line?.as_str() {
                 "" => {}
-                line => *version = self.sink.apply(line)?,
+                line => *version = apply(&mut *self.sink, line)?,
             }
             // In process a backlog is always ready, and the store's tasks share the threads.
             tokio::task::coop::consume_budget().await;
@@ -241,7 +341,7 @@ impl Feed {
 
     /// Returns the list's resourceVersion.
     async fn list(&mut self) -> Result<String, FeedError> {
-        let Self { client, requests, is_metadata_only, config, sink } = self;
+        let Self { client, requests, is_metadata_only, config, sink, .. } = self;
         let Config { label_selector, field_selector } = config.clone();
         let params = ListParams { label_selector, field_selector, ..ListParams::default() };
         let form: list::Form =
@@ -250,7 +350,8 @@ impl Feed {
         let mut visit = |json: &str| sink.add_listed(json);
         let version = list::for_each(client, requests, form, params, &mut visit).await?;
         let version = version.ok_or(FeedError::NoResourceVersion)?;
-        sink.end_list(&version);
+        sink.end_list();
+        sink.reach(&version);
         Ok(version)
     }
 }

@@ -1,120 +1,141 @@
 //! Index of one kind's objects by namespace and name, with its secondary indexes. Synchronous, no IO.
 
 use std::any::TypeId;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use base::spare::Spare;
-use kube::Resource;
 
-use super::lookup::Indexer;
+use super::object::{Delta, Object};
 use super::terms::{Postings, Term};
 
-/// One change of a cache. Consumers reconcile from the cache's state; a delta only tells which
-/// object changed.
-#[derive(Clone, Debug)]
-pub enum Delta<K> {
-    Added(Arc<K>),
-    Updated { old: Arc<K>, new: Arc<K> },
-    Deleted(Arc<K>),
+type Terms = Box<dyn Fn(&dyn Object) -> Vec<Term> + Send + Sync>;
+
+/// The definition of a secondary index.
+pub(super) struct AnyIndexer {
+    /// Type of the function `terms`.
+    pub id: TypeId,
+    terms: Terms,
 }
 
-impl<K> Delta<K> {
-    /// The object after the change, or its last known state if it was deleted.
-    pub fn object(&self) -> &Arc<K> {
-        match self {
-            Delta::Added(object) | Delta::Deleted(object) => object,
-            Delta::Updated { new, .. } => new,
-        }
+impl AnyIndexer {
+    /// Allocates nothing, since `terms` has no size.
+    pub fn new<F: Fn(&dyn Object) -> Vec<Term> + Send + Sync + 'static>(terms: F) -> Self {
+        const { assert!(size_of::<F>() == 0, "an index is known by the type of its function") };
+        Self { id: TypeId::of::<F>(), terms: Box::new(terms) }
     }
 }
 
-type Terms<K> = Box<dyn Fn(&K) -> Vec<Term> + Send + Sync>;
-
-struct Secondary<K> {
-    /// Type of the function `terms`.
+struct Secondary {
     id: TypeId,
-    terms: Terms<K>,
-    postings: Postings<K>,
+    terms: Terms,
+    postings: Postings<dyn Object>,
 }
 
-pub(super) struct Index<K> {
-    namespaces: HashMap<Box<str>, BTreeMap<Box<str>, Arc<K>>>,
-    secondaries: Vec<Secondary<K>>,
+/// An object that compares as its name, so that the index needs no copy of the name.
+struct ByName(Arc<dyn Object>);
+
+impl Borrow<str> for ByName {
+    fn borrow(&self) -> &str {
+        self.0.name()
+    }
+}
+
+impl Ord for ByName {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.name().cmp(other.0.name())
+    }
+}
+
+impl PartialOrd for ByName {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for ByName {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for ByName {}
+
+#[derive(Default)]
+pub(super) struct Index {
+    namespaces: HashMap<Box<str>, BTreeSet<ByName>>,
+    secondaries: Vec<Secondary>,
     len: usize,
 }
 
-impl<K> Default for Index<K> {
-    fn default() -> Self {
-        Self { namespaces: HashMap::new(), secondaries: Vec::new(), len: 0 }
-    }
+fn key(object: &Arc<dyn Object>) -> (&str, &str) {
+    (object.namespace(), object.name())
 }
 
-fn key<K: Resource>(object: &K) -> (&str, &str) {
-    let meta = object.meta();
-    (meta.namespace.as_deref().unwrap_or_default(), meta.name.as_deref().unwrap_or_default())
-}
-
-impl<K: Resource> Index<K> {
-    pub fn get(&self, namespace: &str, name: &str) -> Option<&Arc<K>> {
-        self.namespaces.get(namespace)?.get(name)
+impl Index {
+    pub fn get(&self, namespace: &str, name: &str) -> Option<&Arc<dyn Object>> {
+        self.namespaces.get(namespace)?.get(name).map(|entry| &entry.0)
     }
 
     pub fn len(&self) -> usize {
         self.len
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<K>> {
-        self.namespaces.values().flat_map(BTreeMap::values)
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<dyn Object>> {
+        self.namespaces.values().flatten().map(|entry| &entry.0)
     }
 
-    pub fn namespace(&self, namespace: &str) -> impl Iterator<Item = &Arc<K>> {
-        self.namespaces.get(namespace).into_iter().flat_map(BTreeMap::values)
+    pub fn namespace(&self, namespace: &str) -> impl Iterator<Item = &Arc<dyn Object>> {
+        self.namespaces.get(namespace).into_iter().flatten().map(|entry| &entry.0)
     }
 
-    pub fn postings(&self, id: TypeId) -> Option<&Postings<K>> {
+    pub fn postings(&self, id: TypeId) -> Option<&Postings<dyn Object>> {
         self.secondaries.iter().find(|known| known.id == id).map(|known| &known.postings)
     }
 
     /// Builds a secondary index, unless it exists.
-    pub fn build<F: Indexer<K>>(&mut self, terms: F) {
-        let id = TypeId::of::<F>();
+    pub fn build(&mut self, indexer: AnyIndexer) {
+        let AnyIndexer { id, terms } = indexer;
         if self.postings(id).is_none() {
             let mut postings = Postings::default();
             self.iter().for_each(|object| postings.insert(&terms(&**object), object));
-            self.secondaries.push(Secondary { id, terms: Box::new(terms), postings });
+            self.secondaries.push(Secondary { id, terms, postings });
         }
     }
 
     /// The stored object, if it is this very version.
-    pub fn same(&self, object: &K) -> Option<&Arc<K>> {
-        let ((namespace, name), meta) = (key(object), object.meta());
+    pub fn same(&self, object: &Arc<dyn Object>) -> Option<&Arc<dyn Object>> {
+        let ((namespace, name), meta) = (key(object), object.metadata());
         self.get(namespace, name).filter(|known| {
             meta.resource_version.is_some()
-                && known.meta().resource_version == meta.resource_version
-                && known.meta().uid == meta.uid
+                && known.metadata().resource_version == meta.resource_version
+                && known.metadata().uid == meta.uid
         })
     }
 
     /// Stores the object. If its uid differs from the stored one, the watch missed a deletion: both
     /// changes are returned.
-    pub fn upsert(&mut self, new: Arc<K>) -> Vec<Delta<K>> {
+    pub fn upsert(&mut self, new: Arc<dyn Object>) -> Vec<Delta<dyn Object>> {
         if self.same(&new).is_some() {
             return Vec::new();
         }
         match self.insert(&new) {
             None => vec![Delta::Added(new)],
-            Some(old) if old.meta().uid == new.meta().uid => vec![Delta::Updated { old, new }],
+            Some(old) if old.metadata().uid == new.metadata().uid => {
+                vec![Delta::Updated { old, new }]
+            }
             Some(old) => vec![Delta::Deleted(old), Delta::Added(new)],
         }
     }
 
     /// Removes the object and returns the deletion with the last state from the server. `None` if
     /// the object was not in the index.
-    pub fn remove(&mut self, last: Arc<K>) -> Option<Delta<K>> {
-        let (namespace, name) = key(&*last);
+    pub fn remove(&mut self, last: Arc<dyn Object>) -> Option<Delta<dyn Object>> {
+        let (namespace, name) = key(&last);
         let names = self.namespaces.get_mut(namespace)?;
-        let stored = names.remove(name)?;
+        let stored = names.take(name)?.0;
         if names.is_empty() {
             self.namespaces.remove(namespace);
             self.namespaces.release_spare();
@@ -124,23 +145,22 @@ impl<K: Resource> Index<K> {
     }
 
     /// Replaces the content with `all`, the result of a complete list.
-    pub fn replace(&mut self, all: Vec<Arc<K>>) -> Vec<Delta<K>> {
-        let mut gone: Vec<Arc<K>> = Vec::new();
+    pub fn replace(&mut self, all: Vec<Arc<dyn Object>>) -> Vec<Delta<dyn Object>> {
+        let mut gone: Vec<Arc<dyn Object>> = Vec::new();
         if self.len > 0 {
-            let listed: HashSet<(&str, &str)> = all.iter().map(|one| key::<K>(one)).collect();
-            gone.extend(self.iter().filter(|one| !listed.contains(&key::<K>(one))).cloned());
+            let listed: HashSet<(&str, &str)> = all.iter().map(key).collect();
+            gone.extend(self.iter().filter(|one| !listed.contains(&key(one))).cloned());
         }
-        let mut deltas: Vec<Delta<K>> =
+        let mut deltas: Vec<Delta<dyn Object>> =
             gone.into_iter().filter_map(|object| self.remove(object)).collect();
         deltas.extend(all.into_iter().flat_map(|object| self.upsert(object)));
         deltas
     }
 
     /// Returns the object that had the name.
-    fn insert(&mut self, object: &Arc<K>) -> Option<Arc<K>> {
-        let (namespace, name) = key::<K>(object);
-        let names = self.namespaces.entry(namespace.into()).or_default();
-        let old = names.insert(name.into(), object.clone());
+    fn insert(&mut self, object: &Arc<dyn Object>) -> Option<Arc<dyn Object>> {
+        let names = self.namespaces.entry(object.namespace().into()).or_default();
+        let old = names.replace(ByName(object.clone())).map(|old| old.0);
         if let Some(old) = &old {
             self.unlist(old);
         }
@@ -151,7 +171,7 @@ impl<K: Resource> Index<K> {
         old
     }
 
-    fn unlist(&mut self, object: &Arc<K>) {
+    fn unlist(&mut self, object: &Arc<dyn Object>) {
         for Secondary { terms, postings, .. } in &mut self.secondaries {
             postings.remove(&terms(&**object), object);
         }

@@ -6,8 +6,10 @@
 //!                                             get, list, lookups (any thread)
 //! ```
 //!
-//! `index` is the synchronous state, `feed` the task that sends the requests, `handle` the public
-//! API. Handlers run on the feeding task: they put keys into queues and return. Rejected:
+//! `index` is the synchronous state, `feed` the task that sends the requests, and `untyped` joins
+//! them. They hold `dyn Object`s, and are compiled once. `handle` gives the objects their type back.
+//!
+//! Handlers run on the feeding task: they put keys into queues and return. Rejected:
 //! kube-runtime's reflector. It has no deltas for late subscribers, keeps a second copy of each
 //! key, and answers a 410 with a back-off where a re-list is due at once.
 
@@ -16,11 +18,14 @@ mod handle;
 mod index;
 mod long_work;
 mod lookup;
+mod object;
 mod terms;
+mod untyped;
 
-pub use feed::{Config, Event, follow};
+pub use feed::{Config, Event, Options, Source, follow, follow_with};
 pub use handle::Cache;
-pub use index::Delta;
 pub use lookup::Indexer;
+pub use object::{Delta, Object};
 pub(crate) use terms::HASHER;
 pub use terms::{Postings, Term};
+pub use untyped::AnyCache;

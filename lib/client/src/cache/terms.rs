@@ -1,6 +1,7 @@
 //! Secondary indexes: objects by terms, such as their owner, their node or a label.
 
-use std::collections::BTreeMap;
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::{Arc, LazyLock};
 
@@ -56,27 +57,32 @@ impl Term {
 }
 
 /// Objects by term. An object is known by its address, so the one that was inserted has to be removed.
-pub struct Postings<T>(BTreeMap<(Term, usize), Arc<T>>);
+pub struct Postings<T: ?Sized>(BTreeSet<Posting<T>>);
 
-impl<T> Default for Postings<T> {
+impl<T: ?Sized> Default for Postings<T> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(BTreeSet::new())
     }
 }
 
-impl<T> Postings<T> {
+impl<T: ?Sized> Postings<T> {
     pub fn insert(&mut self, terms: &[Term], object: &Arc<T>) {
-        self.0.extend(terms.iter().map(|term| (key(*term, object), object.clone())));
+        for term in terms {
+            self.0.insert(Posting::new(*term, object));
+        }
     }
 
     pub fn remove(&mut self, terms: &[Term], object: &Arc<T>) {
         for term in terms {
-            self.0.remove(&key(*term, object));
+            self.0.remove(&Posting::new(*term, object));
         }
     }
 
     pub fn with(&self, term: Term) -> impl Iterator<Item = &Arc<T>> {
-        self.0.range((term, 0)..=(term, usize::MAX)).map(|(_, object)| object)
+        self.0
+            .range(Posting { term, object: None }..)
+            .take_while(move |posting| posting.term == term)
+            .filter_map(|posting| posting.object.as_ref())
     }
 
     /// The objects with all terms, in a time that depends only on the rarest. None without terms.
@@ -89,13 +95,47 @@ impl<T> Postings<T> {
         let mut found: Vec<&Arc<T>> =
             rarest.into_iter().flat_map(|index| self.with(terms[index])).collect();
         if terms.len() > 1 {
-            found
-                .retain(|object| terms.iter().all(|term| self.0.contains_key(&key(*term, object))));
+            found.retain(|object| {
+                terms.iter().all(|term| self.0.contains(&Posting::new(*term, object)))
+            });
         }
         found
     }
 }
 
-fn key<T>(term: Term, object: &Arc<T>) -> (Term, usize) {
-    (term, Arc::as_ptr(object).addr())
+/// One term of one object. Postings are ordered by term, and then by the object's address.
+struct Posting<T: ?Sized> {
+    term: Term,
+    /// `None` only in the lower bound of a search.
+    object: Option<Arc<T>>,
 }
+
+impl<T: ?Sized> Posting<T> {
+    fn new(term: Term, object: &Arc<T>) -> Self {
+        Self { term, object: Some(object.clone()) }
+    }
+
+    fn address(&self) -> usize {
+        self.object.as_ref().map_or(0, |object| Arc::as_ptr(object).addr())
+    }
+}
+
+impl<T: ?Sized> Ord for Posting<T> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.term.cmp(&other.term).then_with(|| self.address().cmp(&other.address()))
+    }
+}
+
+impl<T: ?Sized> PartialOrd for Posting<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T: ?Sized> PartialEq for Posting<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl<T: ?Sized> Eq for Posting<T> {}
