@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use base::time;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Client;
@@ -72,50 +73,60 @@ impl Candidate {
     }
 
     /// Returns once this candidate leads.
-    pub async fn acquire(&mut self) {
-        while timeout(self.config.renew_deadline, self.attempt()).await != Ok(Some(true)) {
-            sleep(self.config.retry_period.mul_f64(1.0 + rand::random::<f64>() / 5.0)).await;
-        }
+    pub fn acquire(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            while timeout(self.config.renew_deadline, self.attempt()).await != Ok(Some(true)) {
+                sleep(self.config.retry_period.mul_f64(1.0 + rand::random::<f64>() / 5.0)).await;
+            }
+        })
     }
 
     /// Renews the Lease; returns once leadership is lost.
     ///
     /// A process that was paused past its deadline has had no chance to renew. As in client-go, it gets
     /// the time once more, and loses at the first answer if another candidate has taken over.
-    pub async fn hold(&mut self) {
-        let mut awake = self.renewed;
-        loop {
-            let deadline = time::deadline(self.renewed.max(awake), self.config.renew_deadline);
-            let renewal = async {
-                sleep(self.config.retry_period).await;
-                self.attempt().await
-            };
-            match timeout_at(deadline, renewal).await {
-                Ok(Some(true) | None) => {}
-                Err(_) if awake <= self.renewed && deadline.elapsed() > PAUSE => {
-                    awake = Instant::now();
+    pub fn hold(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut awake = self.renewed;
+            loop {
+                let deadline = time::deadline(self.renewed.max(awake), self.config.renew_deadline);
+                let renewal = async {
+                    sleep(self.config.retry_period).await;
+                    self.attempt().await
+                };
+                match timeout_at(deadline, renewal).await {
+                    Ok(Some(true) | None) => {}
+                    Err(_) if awake <= self.renewed && deadline.elapsed() > PAUSE => {
+                        awake = Instant::now();
+                    }
+                    Ok(Some(false)) | Err(_) => return,
                 }
-                Ok(Some(false)) | Err(_) => return,
             }
-        }
+        })
     }
 
     /// Frees the Lease, so that the next leader need not wait. The work must have stopped.
-    pub async fn release(&self) {
-        let release = async {
-            let mut lease = self.read().await?;
-            if lease["spec"]["holderIdentity"] != self.config.identity {
-                return Ok(());
-            }
-            lease["spec"]["holderIdentity"] = "".into();
-            self.write(&lease).await
-        };
-        let cause = match timeout(self.config.renew_deadline, release).await {
-            Ok(Ok(())) => return,
-            Ok(Err(error)) => base::error::chain(&error),
-            Err(elapsed) => elapsed.to_string(),
-        };
-        tracing::warn!(lease = self.config.name, cause, "cannot release the Lease; it will expire");
+    pub fn release(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let release = async {
+                let mut lease = self.read().await?;
+                if lease["spec"]["holderIdentity"] != self.config.identity {
+                    return Ok(());
+                }
+                lease["spec"]["holderIdentity"] = "".into();
+                self.write(&lease).await
+            };
+            let cause = match timeout(self.config.renew_deadline, release).await {
+                Ok(Ok(())) => return,
+                Ok(Err(error)) => base::error::chain(&error),
+                Err(elapsed) => elapsed.to_string(),
+            };
+            tracing::warn!(
+                lease = self.config.name,
+                cause,
+                "cannot release the Lease; it will expire"
+            );
+        })
     }
 
     /// True if this candidate leads; `None` if that is unknown.

@@ -1,5 +1,6 @@
 //! Lists that are decoded as they arrive, so that the JSON of only one object is in memory.
 
+use base::task::BoxFuture;
 use futures::AsyncBufReadExt;
 use kube::api::ListParams;
 use kube::core::{ListMeta, Request, request};
@@ -16,33 +17,35 @@ pub type Form = fn(&Request, &ListParams) -> Result<http::Request<Vec<u8>>, requ
 pub type Visit<'a> = dyn FnMut(&str) -> serde_json::Result<()> + Send + 'a;
 
 /// Visits each object of a consistent list, page by page. Returns the list's resourceVersion.
-pub async fn for_each(
-    client: &Client,
-    requests: &Request,
+pub fn for_each<'a>(
+    client: &'a Client,
+    requests: &'a Request,
     form: Form,
     params: ListParams,
-    visit: &mut Visit<'_>,
-) -> kube::Result<Option<String>> {
-    let mut params = params.limit(PAGE);
-    loop {
-        let request = form(requests, &params).map_err(Error::BuildRequest)?;
-        let mut body = Box::pin(client.request_stream(request).await?);
-        let mut splitter = Splitter::default();
+    visit: &'a mut Visit<'_>,
+) -> BoxFuture<'a, kube::Result<Option<String>>> {
+    Box::pin(async move {
+        let mut params = params.limit(PAGE);
         loop {
-            let chunk = body.fill_buf().await.map_err(Error::ReadEvents)?;
-            if chunk.is_empty() {
-                break;
+            let request = form(requests, &params).map_err(Error::BuildRequest)?;
+            let mut body = Box::pin(client.request_stream(request).await?);
+            let mut splitter = Splitter::default();
+            loop {
+                let chunk = body.fill_buf().await.map_err(Error::ReadEvents)?;
+                if chunk.is_empty() {
+                    break;
+                }
+                let length = chunk.len();
+                splitter.push(chunk, visit).map_err(Error::SerdeError)?;
+                body.consume_unpin(length);
             }
-            let length = chunk.len();
-            splitter.push(chunk, visit).map_err(Error::SerdeError)?;
-            body.consume_unpin(length);
+            let page = splitter.finish().map_err(Error::SerdeError)?;
+            params.continue_token = page.continue_.filter(|token| !token.is_empty());
+            if params.continue_token.is_none() {
+                return Ok(page.resource_version.filter(|version| !version.is_empty()));
+            }
         }
-        let page = splitter.finish().map_err(Error::SerdeError)?;
-        params.continue_token = page.continue_.filter(|token| !token.is_empty());
-        if params.continue_token.is_none() {
-            return Ok(page.resource_version.filter(|version| !version.is_empty()));
-        }
-    }
+    })
 }
 
 #[derive(Clone, Copy, Default)]

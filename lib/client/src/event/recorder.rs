@@ -81,7 +81,7 @@ impl EventRecorder {
             correlator: Correlator::default(),
             bucket: rate.map(|rate| Bucket::new(rate, Instant::now())),
         };
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             cancel.run_until_cancelled(writer.run(occurrences)).await;
         });
         Self { queue, dropped: Arc::default(), clock: Clock::default() }
@@ -112,11 +112,15 @@ impl EventRecorder {
         reason: &str,
         message: impl Into<String>,
     ) {
+        self.record(regarding, kind, reason, message.into());
+    }
+
+    fn record(&self, regarding: ObjectReference, kind: EventType, reason: &str, message: String) {
         let occurrence = Occurrence {
             regarding,
             kind,
             reason: reason.to_owned(),
-            message: message.into(),
+            message,
             at: self.clock.now(),
         };
         // The channel keeps the slots that it allocates.

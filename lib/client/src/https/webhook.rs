@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use certs::kubeconfig::decode_pem;
 use certs::{Pair, ServerTrust, client_config_trusting};
 use http::header::CONTENT_TYPE;
@@ -53,8 +54,14 @@ impl Webhook {
     }
 
     /// Has no timeout of its own.
-    pub async fn post(&self, url: &str, body: &Value) -> Result<Value, String> {
-        self.exchange(url, body).await.map_err(|error| base::error::chain(&*error))
+    pub fn post<'a>(
+        &'a self,
+        url: &'a str,
+        body: &'a Value,
+    ) -> BoxFuture<'a, Result<Value, String>> {
+        Box::pin(async move {
+            self.exchange(url, body).await.map_err(|error| base::error::chain(&*error))
+        })
     }
 
     async fn exchange(&self, url: &str, body: &Value) -> Result<Value, BoxError> {

@@ -40,11 +40,16 @@ struct Entry<T> {
 
 impl<T> Drop for Entry<T> {
     fn drop(&mut self) {
-        let mut table = table();
-        if table.get(&self.hash).is_some_and(|known| known.strong_count() == 0) {
-            table.remove(&self.hash);
-            table.release_spare();
-        }
+        forget(self.hash);
+    }
+}
+
+/// Removes the table's entry for `hash`, unless its value is still in use.
+fn forget(hash: u64) {
+    let mut table = table();
+    if table.get(&hash).is_some_and(|known| known.strong_count() == 0) {
+        table.remove(&hash);
+        table.release_spare();
     }
 }
 
