@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
 use client::light::light_metadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use objects::view::view;
@@ -80,13 +81,13 @@ impl History {
         mut collisions: Option<i32>,
     ) -> Result<Self> {
         let mut older = api.claim(owner, |_: &Revision| true).await?;
-        older.sort_by_key(|revision| revision.revision);
+        older.order_by_key(|revision| revision.revision);
         let next = older.last().map_or(1, |last| last.revision.saturating_add(1));
         let found = older.iter().rposition(|revision| revision.has_template(template));
         let newest = match found {
             Some(position) => {
                 if position + 1 < older.len() {
-                    api.patch::<Revision>(&older[position], json!({"revision": next})).await?;
+                    api.patch(&*older[position], json!({"revision": next})).await?;
                 }
                 older.remove(position)
             }

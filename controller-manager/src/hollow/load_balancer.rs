@@ -28,7 +28,7 @@ struct Balanced {
     status: Status,
 }
 kind!(Balanced in namespace: "", "v1", "Service", "services";
-    where kube::Api::all, Some("spec.type=LoadBalancer"));
+    where "", Some("spec.type=LoadBalancer"));
 
 #[view("core.v1.ServiceSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -53,7 +53,7 @@ impl Reconciler for Jobs {
             for pod in &pods {
                 // Adopted, or released for a deletion that did not happen.
                 if pod.is_active() && !is_tracked(pod) {
-                    api.patch::<Pod>(pod, json!({"metadata": {"finalizers": [FINALIZER]}})).await?;
+                    api.patch(&**pod, json!({"metadata": {"finalizers": [FINALIZER]}})).await?;
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! Requests to the objects of one resource. They neither read a cache nor wait for one.
 
-use client::list;
+use client::{ResourceType, list};
 use kube::Client;
 use kube::api::{DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Request};
 use kube::core::{ListMeta, request};
@@ -36,8 +36,11 @@ impl Collection {
 
     /// An empty namespace stands for the cluster.
     pub fn of<K: Light>(client: &Client, namespace: &str) -> Self {
-        let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
-        Self::new(client, K::url_path(&(), namespace), &K::kind(&()))
+        Self::from_type(client, ResourceType::of::<K>(), namespace)
+    }
+
+    pub(super) fn from_type(client: &Client, resource: ResourceType, namespace: &str) -> Self {
+        Self::new(client, resource.path(namespace), &resource.kind)
     }
 
     /// Reads an object, or with `name/subresource` a part of one.

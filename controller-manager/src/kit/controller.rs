@@ -1,18 +1,17 @@
-//! The loop of a controller: watches that queue keys, and workers that reconcile them.
+//! The declaration of a controller: its reconciler, and the watches that queue its keys.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Delta, ObjectKey, WorkQueue};
-use futures::FutureExt;
-use futures::future::BoxFuture;
-use kube::Resource;
+use base::task::BoxFuture;
+use client::cache::Object;
+use client::{Delta, ObjectKey};
 use objects::Identity;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 
 use super::owner::{by_selector, controller_of, matches};
+use super::runner::{AnyReconciler, AnySweeper, Handler, Runner, Spec};
 use super::session::MAX_DELAY;
-use super::{Cached, Owner, Requeue, Session, work};
+use super::{Cached, CachedKind, Owner, Requeue, Session};
 use crate::context::Context;
 use crate::error::Result;
 
@@ -59,24 +58,20 @@ pub trait Sweeper: Send + Sync + 'static {
 }
 
 /// The object after a change and, if it was updated, before it.
-pub fn versions<K>(delta: &Delta<K>) -> impl Iterator<Item = &K> {
+pub fn versions<K: ?Sized>(delta: &Delta<K>) -> impl Iterator<Item = &K> {
     let old = if let Delta::Updated { old, .. } = delta { Some(&**old) } else { None };
     old.into_iter().chain([&**delta.object()])
 }
 
-/// Starts a further watch and waits for its first list.
-type Watch = Box<dyn FnOnce(Arc<Session>) -> BoxFuture<'static, ()> + Send>;
-
+/// The builder of a controller. It erases the types of the reconciler and its handlers, so that one [`Runner`] serves all.
 pub struct Controller<R> {
-    context: Context,
     reconciler: R,
-    watches: Vec<Watch>,
-    followed: Option<watch::Receiver<String>>,
+    runner: Runner,
 }
 
 impl<R> Controller<R> {
     pub fn new(context: &Context, reconciler: R) -> Self {
-        Self { context: context.clone(), reconciler, watches: Vec::new(), followed: None }
+        Self { reconciler, runner: Runner::new(context) }
     }
 
     /// Lets `handler` queue the objects that a change of another kind affects. Watches start in this
@@ -85,32 +80,23 @@ impl<R> Controller<R> {
         mut self,
         handler: impl Fn(&Delta<K>, &Session) + Send + Sync + 'static,
     ) -> Self {
-        self.watches.push(Box::new(|api| {
-            let cache = api.cache::<K>();
-            cache.on_change(move |delta| handler(delta, &api));
-            async move { cache.synced().await }.boxed()
-        }));
+        let handler: Handler = Box::new(move |delta, api| handler(&delta.typed(), api));
+        self.runner.watch(CachedKind::of::<K>(), Some(handler));
         self
     }
 
     /// Waits for the cache of a kind that is only read.
-    pub fn reads<K: Cached>(self) -> Self {
-        self.watches::<K>(|_, _| {})
+    pub fn reads<K: Cached>(mut self) -> Self {
+        self.runner.watch(CachedKind::of::<K>(), None);
+        self
     }
 }
 
 impl<R: Reconciler> Controller<R> {
     /// Reconciles an object when one that it controls changes.
-    pub fn owns<K: Cached>(self) -> Self {
-        self.watches::<K>(|delta, api| {
-            for object in versions(delta) {
-                if let Some(owner) = controller_of(object.meta())
-                    && owner.kind == R::Object::kind(&())
-                {
-                    api.queue(object.namespace(), &owner.name);
-                }
-            }
-        })
+    pub fn owns<K: Cached>(mut self) -> Self {
+        self.runner.watch(CachedKind::of::<K>(), Some(queue_owners(CachedKind::of::<R::Object>())));
+        self
     }
 
     /// As `owns`, and also when an orphan matches its selector.
@@ -132,71 +118,68 @@ impl<R: Reconciler> Controller<R> {
     }
 
     /// Reconciles all objects when a value of the configuration changes.
-    pub fn follows(self, value: Option<watch::Receiver<String>>) -> Self {
-        Self { followed: value, ..self }
+    pub fn follows(mut self, value: Option<watch::Receiver<String>>) -> Self {
+        self.runner.followed = value;
+        self
     }
 
     /// Runs until cancelled.
-    pub async fn run(self) {
-        let Self { context, reconciler, watches, followed } = self;
-        let (objects, queue) = (context.caches.of::<R::Object>(), WorkQueue::on(&context.clock));
-        let needed = Arc::new(Notify::new());
-        let (changed, wake) = (queue.clone(), needed.clone());
-        objects.on_change(move |delta| {
-            if R::concerns(delta.object()) {
-                changed.add(ObjectKey::of(&**delta.object()));
-                wake.notify_one();
-            }
-        });
-        needed.notified().await;
-        let api =
-            start(Session::new(&context, queue.clone(), R::identity(), R::SOURCE), watches).await;
-        let (reconciler, api, objects) = (&reconciler, &*api, &objects);
-        let reconcile = move |key: ObjectKey| {
-            async move {
-                match objects.get(&key) {
-                    None => reconciler.forget(&key),
-                    Some(object) if R::concerns(&object) => {
-                        let requeue = reconciler.reconcile(api, &object).await?;
-                        let limit = |delay| api.context.limit_delay(delay, R::MAX_DELAY);
-                        return Ok(requeue.map(limit));
-                    }
-                    Some(_) => {}
-                }
-                Ok(None)
-            }
-            .boxed()
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        let spec = Spec {
+            kind: CachedKind::of::<R::Object>(),
+            identity: R::identity,
+            source: R::SOURCE,
+            workers: R::WORKERS,
+            max_delay: R::MAX_DELAY,
+            concerns: |object| R::concerns(object.typed()),
         };
-        let follow = async {
-            let Some(mut value) = followed else { return };
-            while value.changed().await.is_ok() {
-                api.queue_all(R::concerns);
-            }
-        };
-        tokio::join!(work(&context, &queue, R::WORKERS, &reconcile), follow);
+        self.runner.run(spec, Box::new(self.reconciler))
     }
 }
 
 impl<S: Sweeper> Controller<S> {
     /// Sweeps once when the watches have their first lists, even if those are empty.
     pub fn sweeps_at_start(mut self) -> Self {
-        self.watches.push(Box::new(|api| async move { api.queue_sweep(Duration::ZERO) }.boxed()));
+        self.runner.sweeps_at_start = true;
         self
     }
 
     /// Runs until cancelled.
-    pub async fn run_sweeps(self) {
-        let Self { context, reconciler, watches, .. } = self;
-        let (queue, identity) = (WorkQueue::on(&context.clock), Identity::controller(S::ACCOUNT));
-        let api = start(Session::new(&context, queue.clone(), identity, S::ACCOUNT), watches).await;
-        work(&context, &queue, 1, &|_| reconciler.sweep(&api).boxed()).await;
+    pub fn run_sweeps(self) -> BoxFuture<'static, ()> {
+        self.runner.run_sweeps(S::ACCOUNT, Box::new(self.reconciler))
     }
 }
 
-async fn start(api: Session, watches: Vec<Watch>) -> Arc<Session> {
-    let api = Arc::new(api);
-    for watch in watches {
-        watch(api.clone()).await;
+impl<R: Reconciler> AnyReconciler for R {
+    fn reconcile<'a>(
+        &'a self,
+        api: &'a Session,
+        object: &'a dyn Object,
+    ) -> BoxFuture<'a, Result<Requeue>> {
+        Box::pin(Reconciler::reconcile(self, api, object.typed()))
     }
-    api
+
+    fn forget(&self, key: &ObjectKey) {
+        Reconciler::forget(self, key);
+    }
+}
+
+impl<S: Sweeper> AnySweeper for S {
+    fn sweep<'a>(&'a self, api: &'a Session) -> BoxFuture<'a, Result<Requeue>> {
+        Box::pin(Sweeper::sweep(self, api))
+    }
+}
+
+/// A handler that queues the controller of a changed object, if that controller is of `kind`.
+fn queue_owners(kind: &CachedKind) -> Handler {
+    let kind = kind.resource().kind;
+    Box::new(move |delta, api| {
+        for object in versions(delta) {
+            if let Some(owner) = controller_of(object.metadata())
+                && owner.kind == kind
+            {
+                api.queue(object.namespace(), &owner.name);
+            }
+        }
+    })
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use base::order::Order;
 use client::cache::{self, Event};
 use client::light::light_metadata;
 use futures::future::BoxFuture;
@@ -141,7 +142,7 @@ impl Kinds {
                 })
             })
             .collect();
-        kinds.sort_by_key(|kind| kind.group_resource());
+        kinds.order_by_key(|kind| kind.group_resource());
         Ok(Self { served: kinds, retired: Vec::new() })
     }
 

@@ -10,6 +10,9 @@
 //! Until its first object exists, a reconciler is one watch: its client, workers and further caches
 //! start then. Each write of a [`Session`] returns once the cache has it, so that no reconcile
 //! decides from a state older than its own writes.
+//!
+//! The loop and the writes are compiled once: they take a kind as a [`CachedKind`], and an object as a
+//! [`CachedObject`].
 
 mod caches;
 mod collection;
@@ -20,10 +23,11 @@ pub mod json;
 mod memory;
 pub mod owner;
 mod pods;
+mod runner;
 mod session;
 mod workers;
 
-pub use caches::{Cached, Caches, Whole};
+pub use caches::{Cached, CachedKind, CachedObject, Caches, Whole};
 pub use collection::Collection;
 pub use condition::{Condition, Conditions};
 pub use controller::{Controller, Reconciler, Sweeper, versions};

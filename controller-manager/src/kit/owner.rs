@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base::order::Order;
 use client::cache::Term;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::core::{Selector, SelectorExt};
@@ -123,7 +124,7 @@ impl Session {
         candidates.retain(|orphan| adoptable(orphan));
         candidates.extend(self.controlled(owner));
         // An object that was adopted between the two reads is in both.
-        candidates.sort_by(|one, other| one.name().cmp(other.name()));
+        candidates.order_by(|one, other| one.name().cmp(other.name()));
         candidates.dedup_by(|one, other| one.name() == other.name());
         let (selector, mut mine, mut may_adopt) = (owner.selector()?, Vec::new(), None);
         // Owner references merge by uid, so those of others and concurrent changes are kept.

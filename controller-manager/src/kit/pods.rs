@@ -11,7 +11,7 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
 use super::dynamic::Item;
-use super::{Cached, Session, owner};
+use super::{CachedKind, CachedObject, Session, owner};
 use crate::clock::stamp;
 use crate::error::Result;
 use crate::objects::{Light, PodExt};
@@ -72,7 +72,7 @@ impl Session {
 /// Both functions wait for the cache only after the last request.
 impl Session {
     /// Creates Pods in doubling batches, so that a refused template costs one request.
-    pub async fn create_pods(&self, owner: &impl Cached, pods: &[&Value]) -> Result<()> {
+    pub async fn create_pods(&self, owner: &dyn CachedObject, pods: &[&Value]) -> Result<()> {
         let objects = self.objects::<Pod>(owner.namespace());
         let (mut created, mut outcome) = (Vec::new(), Ok(()));
         while outcome.is_ok() && created.len() < pods.len() {
@@ -101,20 +101,20 @@ impl Session {
             }
         }
         for pod in created {
-            self.written::<Pod>(&pod.metadata).await;
+            self.written(CachedKind::of::<Pod>(), &pod.metadata).await;
         }
         outcome
     }
 
-    pub async fn delete_pods(&self, owner: &impl Cached, pods: &[Arc<Pod>]) -> Result<()> {
+    pub async fn delete_pods(&self, owner: &dyn CachedObject, pods: &[Arc<Pod>]) -> Result<()> {
         let deletions =
-            pods.iter().map(|pod| self.send_deletion::<Pod>(pod, DeleteParams::background()));
+            pods.iter().map(|pod| self.send_deletion(&**pod, DeleteParams::background()));
         let mut outcome = Ok(());
         for (result, pod) in join_all(deletions).await.into_iter().zip(pods) {
             match result {
                 Ok(_) => {
                     self.normal(owner, "SuccessfulDelete", &format!("Deleted pod: {}", pod.name()));
-                    self.deleted::<Pod>(pod).await;
+                    self.deleted(&**pod).await;
                 }
                 Err(error) => {
                     self.warning(

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::json::merge_difference;
-use super::{Cached, Collection, Whole};
+use super::{Cached, CachedKind, CachedObject, Collection, Whole};
 use crate::context::Context;
 use crate::error::{Result, found};
 use crate::objects::Light;
@@ -96,6 +96,10 @@ impl Session {
     }
 
     pub fn queue_among<K: Cached>(&self, objects: Vec<Arc<K>>, affected: impl Fn(&K) -> bool) {
+        self.queue_affected(objects, &affected);
+    }
+
+    fn queue_affected<K: Cached>(&self, objects: Vec<Arc<K>>, affected: &dyn Fn(&K) -> bool) {
         for object in objects.iter().filter(|object| affected(object)) {
             self.queue.add(ObjectKey::of(&**object));
         }
@@ -108,16 +112,22 @@ impl Session {
     }
 
     /// Reconciles the object again after `delay` at the latest, even if this reconcile fails.
-    pub fn requeue(&self, object: &impl Cached, delay: Duration) {
-        self.queue.add_after(ObjectKey::of(object), self.context.limit_delay(delay, MAX_DELAY));
+    pub fn requeue(&self, object: &dyn CachedObject, delay: Duration) {
+        let key = ObjectKey::new(object.namespace(), object.name());
+        self.queue.add_after(key, self.context.limit_delay(delay, MAX_DELAY));
     }
 
-    pub fn normal(&self, object: &impl Cached, reason: &str, message: &str) {
-        self.recorder().event(object, EventType::Normal, reason, message);
+    pub fn normal(&self, object: &dyn CachedObject, reason: &str, message: &str) {
+        self.event(object, EventType::Normal, reason, message);
     }
 
-    pub fn warning(&self, object: &impl Cached, reason: &str, message: &str) {
-        self.recorder().event(object, EventType::Warning, reason, message);
+    pub fn warning(&self, object: &dyn CachedObject, reason: &str, message: &str) {
+        self.event(object, EventType::Warning, reason, message);
+    }
+
+    fn event(&self, object: &dyn CachedObject, kind: EventType, reason: &str, message: &str) {
+        let regarding = object.cached_kind().resource().reference(object.metadata());
+        self.recorder().event_about(regarding, kind, reason, message);
     }
 
     fn recorder(&self) -> &EventRecorder {
@@ -133,6 +143,11 @@ impl Session {
         Collection::of::<K>(&self.client, namespace)
     }
 
+    /// The collection that contains `object`.
+    fn collection(&self, object: &dyn CachedObject) -> Collection {
+        Collection::from_type(&self.client, object.cached_kind().resource(), object.namespace())
+    }
+
     /// Reads past the cache.
     pub async fn live<K: Light + DeserializeOwned>(
         &self,
@@ -143,8 +158,9 @@ impl Session {
     }
 
     pub async fn create<K: Cached>(&self, namespace: &str, object: Value) -> Result<K> {
-        let created: K = self.objects::<K>(namespace).create(&typed::<K>(object)).await?;
-        self.written::<K>(created.meta()).await;
+        let kind = CachedKind::of::<K>();
+        let created: K = self.objects::<K>(namespace).create(&typed(kind, object)).await?;
+        self.written(kind, created.meta()).await;
         Ok(created)
     }
 
@@ -157,113 +173,127 @@ impl Session {
     }
 
     /// Sends a strategic merge patch. Returns false if the object is gone.
-    pub async fn patch<K: Cached>(&self, object: &K, change: Value) -> Result<bool> {
+    pub async fn patch(&self, object: &dyn CachedObject, change: Value) -> Result<bool> {
         self.patch_as(Patch::Strategic, object, change).await
     }
 
     /// Sends a merge patch, which replaces lists. Returns false if the object is gone.
-    pub async fn merge<K: Cached>(&self, object: &K, change: Value) -> Result<bool> {
+    pub async fn merge(&self, object: &dyn CachedObject, change: Value) -> Result<bool> {
         self.patch_as(Patch::Merge, object, change).await
     }
 
     /// Applies all of `manager`'s fields. Only where upstream does, and with its name: GitOps tools match it.
-    pub async fn apply<K: Cached>(
+    pub async fn apply(
         &self,
         manager: &str,
-        object: &K,
+        object: &dyn CachedObject,
         mut fields: Value,
     ) -> Result<()> {
         // With a uid, an object that is gone is not made again.
         fields["metadata"]["uid"] = object.uid().into();
         fields["metadata"]["name"] = object.name().into();
-        let (objects, target) = (self.objects::<K>(object.namespace()), target(object, &fields));
-        if let Some(new) = found(objects.apply(&target, manager, &typed::<K>(fields)).await)? {
-            self.written::<K>(&new.metadata).await;
+        let (objects, target) = (self.collection(object), target(object, &fields));
+        let fields = typed(object.cached_kind(), fields);
+        if let Some(new) = found(objects.apply(&target, manager, &fields).await)? {
+            self.written(object.cached_kind(), &new.metadata).await;
         }
         Ok(())
     }
 
-    async fn patch_as<K: Cached>(
+    async fn patch_as(
         &self,
         form: fn(Value) -> Patch<Value>,
-        object: &K,
+        object: &dyn CachedObject,
         mut change: Value,
     ) -> Result<bool> {
         change["metadata"]["uid"] = object.uid().into();
-        let (objects, target) = (self.objects::<K>(object.namespace()), target(object, &change));
+        let (objects, target) = (self.collection(object), target(object, &change));
         let Some(new) = found(objects.patch(&target, &form(change)).await)? else {
             return Ok(false);
         };
-        self.written::<K>(&new.metadata).await;
+        self.written(object.cached_kind(), &new.metadata).await;
         Ok(true)
     }
 
     /// Merges `change` into exactly this version of the object, by GET and PUT: most of upstream's roles
     /// allow `update` and not `patch`.
-    pub async fn update<K: Cached>(&self, object: &K, change: Value) -> Result<()> {
+    pub async fn update(&self, object: &dyn CachedObject, change: Value) -> Result<()> {
         self.update_at(object, &target(object, &change), change).await
     }
 
     /// As `update`, through a subresource.
-    pub async fn update_through<K: Cached>(
+    pub async fn update_through(
         &self,
         subresource: &str,
-        object: &K,
+        object: &dyn CachedObject,
         change: Value,
     ) -> Result<()> {
         self.update_at(object, &format!("{}/{subresource}", object.name()), change).await
     }
 
-    async fn update_at<K: Cached>(
+    async fn update_at(
         &self,
-        object: &K,
+        object: &dyn CachedObject,
         target: &str,
         mut change: Value,
     ) -> Result<()> {
-        change["metadata"]["resourceVersion"] = json!(object.meta().resource_version);
+        change["metadata"]["resourceVersion"] = json!(object.metadata().resource_version);
         // Absent means unchanged, and spares the server their parsing.
         change["metadata"]["managedFields"] = Value::Null;
-        let objects = self.objects::<K>(object.namespace());
+        let objects = self.collection(object);
         let whole = objects::patch::merge(&objects.read(object.name()).await?, &change);
-        self.written::<K>(&objects.replace(target, &whole).await?.metadata).await;
+        let new = objects.replace(target, &whole).await?;
+        self.written(object.cached_kind(), &new.metadata).await;
         Ok(())
     }
 
     /// Writes a changed copy of a cached object, unless the object has changed since. Needs no GET.
     pub async fn replace<K: Whole>(&self, object: &K) -> Result<()> {
-        let whole = typed::<K>(json!(object));
-        let new =
-            self.objects::<K>(object.namespace()).replace(&target(object, &whole), &whole).await?;
-        self.written::<K>(&new.metadata).await;
+        self.replace_with(object, json!(object)).await
+    }
+
+    async fn replace_with(&self, object: &dyn CachedObject, whole: Value) -> Result<()> {
+        let whole = typed(object.cached_kind(), whole);
+        let new = self.collection(object).replace(&target(object, &whole), &whole).await?;
+        self.written(object.cached_kind(), &new.metadata).await;
         Ok(())
     }
 
     /// Writes the fields of the status that differ.
     pub async fn set_status<S: Serialize>(
         &self,
-        object: &impl Cached,
+        object: &dyn CachedObject,
         old: &S,
         new: &S,
     ) -> Result<()> {
-        match merge_difference(&json!(old), &json!(new)) {
+        let difference = merge_difference(&json!(old), &json!(new));
+        self.update_status(object, difference).await
+    }
+
+    async fn update_status(
+        &self,
+        object: &dyn CachedObject,
+        difference: Option<Value>,
+    ) -> Result<()> {
+        match difference {
             Some(status) => self.update(object, json!({"status": status})).await,
             None => Ok(()),
         }
     }
 
-    pub async fn remove_finalizer(&self, object: &impl Cached, finalizer: &str) -> Result<()> {
-        let all = object.meta().finalizers.iter().flatten();
+    pub async fn remove_finalizer(&self, object: &dyn CachedObject, finalizer: &str) -> Result<()> {
+        let all = object.metadata().finalizers.iter().flatten();
         let others: Vec<_> = all.filter(|name| *name != finalizer).collect();
         self.update(object, json!({"metadata": {"finalizers": others}})).await
     }
 
     /// Deletes the object with its dependents, unless it is gone.
-    pub async fn delete<K: Cached>(&self, object: &K) -> Result<()> {
+    pub async fn delete(&self, object: &dyn CachedObject) -> Result<()> {
         self.delete_with(object, DeleteParams::background()).await
     }
 
     /// As `delete`. A precondition that fails is no error: the change that broke it reaches the cache.
-    pub async fn delete_with<K: Cached>(&self, object: &K, params: DeleteParams) -> Result<()> {
+    pub async fn delete_with(&self, object: &dyn CachedObject, params: DeleteParams) -> Result<()> {
         if self.send_deletion(object, params).await? {
             self.deleted(object).await;
         }
@@ -271,42 +301,47 @@ impl Session {
     }
 
     /// Returns false if a precondition failed.
-    pub(super) async fn send_deletion<K: Cached>(
+    pub(super) async fn send_deletion(
         &self,
-        object: &K,
+        object: &dyn CachedObject,
         mut params: DeleteParams,
     ) -> Result<bool> {
-        params.preconditions.get_or_insert_default().uid = object.meta().uid.clone();
-        match self.objects::<K>(object.namespace()).delete(object.name(), &params).await {
+        params.preconditions.get_or_insert_default().uid = object.metadata().uid.clone();
+        match self.collection(object).delete(object.name(), &params).await {
             Err(error) if error.is_conflict() => Ok(false),
             result => result.map(|()| true),
         }
     }
 
     /// Waits until the cache has the version that a write returned.
-    pub(super) async fn written<K: Cached>(&self, new: &ObjectMeta) {
+    pub(super) async fn written(&self, kind: &CachedKind, new: &ObjectMeta) {
         let version = new.resource_version.as_ref().and_then(|version| version.parse().ok());
-        wait(self.cache::<K>().position(), &|position| Some(position) >= version).await;
+        let cache = self.context.caches.untyped(kind);
+        wait(cache.position(), &|position| Some(position) >= version).await;
     }
 
     /// Waits until the cache has a deletion, the answer to which need not have a resourceVersion.
-    pub(super) async fn deleted<K: Cached>(&self, object: &K) {
-        let cache = self.cache::<K>();
+    pub(super) async fn deleted(&self, object: &dyn CachedObject) {
+        let cache = self.context.caches.untyped(object.cached_kind());
         let is_seen = |_| {
             let now = cache.find(object.namespace(), object.name());
-            now.is_none_or(|now| now.uid() != object.uid() || now.is_terminating())
+            now.is_none_or(|now| {
+                let now = now.metadata();
+                now.uid != object.metadata().uid || now.deletion_timestamp.is_some()
+            })
         };
         wait(cache.position(), &is_seen).await;
     }
 }
 
-fn typed<K: Cached>(mut object: Value) -> Value {
-    object["apiVersion"] = K::api_version(&()).into();
-    object["kind"] = K::kind(&()).into();
+fn typed(kind: &CachedKind, mut object: Value) -> Value {
+    let resource = kind.resource();
+    object["apiVersion"] = resource.api_version().into();
+    object["kind"] = resource.kind.into();
     object
 }
 
-fn target(object: &impl Cached, change: &Value) -> String {
+fn target(object: &dyn CachedObject, change: &Value) -> String {
     format!("{}{}", object.name(), change.get("status").map_or("", |_| "/status"))
 }
 

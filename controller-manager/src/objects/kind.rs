@@ -8,20 +8,19 @@ use kube::Resource;
 use crate::kit::Cached;
 
 /// Declares a view as a kind, by its group, version, kind and resource. Its cache holds all objects, or
-/// those that the arguments after `where` select.
+/// those that the namespace and the field selector after `where` select.
 macro_rules! kind {
     ($type:ident in cluster: $($name:literal),*) => {
         client::light_resource!($type, $($name),*, k8s_openapi::ClusterResourceScope);
         impl $crate::kit::Cached for $type {}
     };
-    ($type:ident in namespace: $($name:literal),* $(; where $api:expr, $fields:expr)?) => {
+    ($type:ident in namespace: $($name:literal),* $(; where $namespace:expr, $fields:expr)?) => {
         client::light_resource!($type, $($name),*, k8s_openapi::NamespaceResourceScope);
         impl $crate::kit::Cached for $type {
-            $(fn source(client: kube::Client) -> (kube::Api<Self>, client::cache::Config) {
-                let field_selector: Option<&str> = $fields;
-                let field_selector = field_selector.map(str::to_owned);
-                ($api(client), client::cache::Config { field_selector, label_selector: None })
-            })?
+            $(
+                const NAMESPACE: &'static str = $namespace;
+                const FIELDS: Option<&'static str> = $fields;
+            )?
         }
     };
 }

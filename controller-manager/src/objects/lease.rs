@@ -18,7 +18,7 @@ pub struct Lease {
     pub spec: LeaseSpec,
 }
 kind!(Lease in namespace: "coordination.k8s.io", "v1", "Lease", "leases";
-    where |client| kube::Api::namespaced(client, NODE_LEASES), None);
+    where NODE_LEASES, None);
 
 #[view("coordination.v1.LeaseSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]

@@ -3,17 +3,16 @@
 use std::ops::{Deref, DerefMut};
 
 use client::light::{ConfigMap, Secret, ServiceAccount};
-use kube::Api;
 use serde::{Deserialize, Serialize};
 
 use super::kind;
 use crate::kit::Whole;
 
 macro_rules! subset {
-    ($name:ident of $view:ident, $kind:literal, $plural:literal: $api:expr, $fields:literal) => {
+    ($name:ident of $view:ident, $kind:literal, $plural:literal: $namespace:expr, $fields:literal) => {
         #[derive(Clone, Debug, Deserialize, Serialize)]
         pub struct $name(pub $view);
-        kind!($name in namespace: "", "v1", $kind, $plural; where $api, Some($fields));
+        kind!($name in namespace: "", "v1", $kind, $plural; where $namespace, Some($fields));
 
         impl Deref for $name {
             type Target = $view;
@@ -32,15 +31,15 @@ macro_rules! subset {
 }
 
 subset!(DefaultAccount of ServiceAccount, "ServiceAccount", "serviceaccounts":
-    Api::all, "metadata.name=default");
+    "", "metadata.name=default");
 subset!(RootCa of ConfigMap, "ConfigMap", "configmaps":
-    Api::all, "metadata.name=kube-root-ca.crt");
+    "", "metadata.name=kube-root-ca.crt");
 subset!(ClusterInfo of ConfigMap, "ConfigMap", "configmaps":
-    |client| Api::namespaced(client, "kube-public"), "metadata.name=cluster-info");
+    "kube-public", "metadata.name=cluster-info");
 subset!(BootstrapToken of Secret, "Secret", "secrets":
-    |client| Api::namespaced(client, "kube-system"), "type=bootstrap.kubernetes.io/token");
+    "kube-system", "type=bootstrap.kubernetes.io/token");
 subset!(TokenSecret of Secret, "Secret", "secrets":
-    Api::all, "type=kubernetes.io/service-account-token");
+    "", "type=kubernetes.io/service-account-token");
 
 impl Whole for RootCa {}
 impl Whole for ClusterInfo {}
