@@ -1,5 +1,6 @@
 //! Start of the controller manager: each controller in its own task.
 
+use base::task::{BoxFuture, spawn_in};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
@@ -18,7 +19,11 @@ use crate::metrics::SERIES;
 ///
 /// If a controller's task panics or ends unasked: a control plane without one of its controllers must
 /// not look healthy. A panic in a reconcile only fails that attempt.
-pub async fn run(config: Config, cancel: CancellationToken) {
+pub fn run(config: Config, cancel: CancellationToken) -> BoxFuture<'static, ()> {
+    Box::pin(run_controllers(config, cancel))
+}
+
+async fn run_controllers(config: Config, cancel: CancellationToken) {
     // If this future ends in any way, a drop included, the caches and recorders end too.
     let cancel = cancel.child_token();
     let (caches, _guard) = Caches::new((config.connector)(reader()), cancel.clone());
@@ -39,7 +44,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
             cancel.run_until_cancelled(controller).await;
             assert!(cancel.is_cancelled(), "the controller {name} has ended unasked");
         };
-        tasks.spawn(task.instrument(tracing::info_span!("controller", name)));
+        spawn_in(&mut tasks, task.instrument(tracing::info_span!("controller", name)));
     }
     while let Some(ended) = tasks.join_next().await {
         if let Err(error) = ended

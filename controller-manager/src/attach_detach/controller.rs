@@ -1,9 +1,10 @@
 //! The controller: it reconciles one PersistentVolume on all nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::cache::Term;
 use client::light::csi::{Attachment, Driver};
 use client::light::{Claim, Node, Pod, Volume};
@@ -93,7 +94,7 @@ fn by_listed(node: &NodeVolumes) -> Vec<Term> {
 #[derive(Default)]
 struct AttachDetach {
     /// By node.
-    unwanted_since: Memory<BTreeMap<String, Duration>>,
+    unwanted_since: Memory<HashMap<String, Duration>>,
 }
 
 impl Reconciler for AttachDetach {
@@ -131,8 +132,8 @@ struct Usage<'a> {
     api: &'a Session,
     volume: &'a Volume,
     name: String,
-    pods: BTreeMap<String, Vec<Arc<Pod>>>,
-    attachments: BTreeMap<String, Arc<Attachment>>,
+    pods: HashMap<String, Vec<Arc<Pod>>>,
+    attachments: HashMap<String, Arc<Attachment>>,
 }
 
 impl<'a> Usage<'a> {
@@ -147,7 +148,7 @@ impl<'a> Usage<'a> {
         attachments.retain(|one| one.name() == attachment_name(volume, one.node()));
         let attachments = attachments.into_iter().map(|one| (one.node().to_owned(), one)).collect();
         let driver = api.cache::<Driver>().find("", source(volume).0);
-        let mut pods = BTreeMap::<_, Vec<_>>::new();
+        let mut pods = HashMap::<_, Vec<_>>::new();
         if driver.is_none_or(|driver| driver.spec.attach_required != Some(false)) {
             for pod in aliases.iter().flat_map(|alias| users(api, alias)) {
                 pods.entry(pod.node().unwrap_or_default().to_owned()).or_default().push(pod);
@@ -162,7 +163,7 @@ impl<'a> Usage<'a> {
     fn nodes(&self) -> BTreeSet<String> {
         let nodes = self.api.cache::<NodeVolumes>().with(by_listed, Term::of(&self.name));
         let listing = nodes.iter().map(|node| node.name().to_owned());
-        listing.chain(self.pods.keys().chain(self.attachments.keys()).cloned()).collect()
+        listing.chain(self.pods.keys().chain(self.attachments.keys()).cloned()).collect_set()
     }
 
     fn facts(&self, name: &str, node: &NodeVolumes, unwanted_since: Option<&Duration>) -> Facts {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use base::order::CollectOrdered;
 use certs::node::{ENDORSEMENT, HAS_FALLBACK, SOURCE_ADDRESS, endorser, fingerprint};
 use certs::x509::{self, Request};
 use client::light::light_metadata;
@@ -104,7 +105,7 @@ impl<'a> ParsedRequest<'a> {
             signer: &spec.signer_name,
             user: &spec.username,
             groups: &spec.groups,
-            usages: spec.usages.iter().map(String::as_str).collect(),
+            usages: spec.usages.iter().map(String::as_str).collect_set(),
             seconds: spec.expiration_seconds,
             request: Request::from_pem(&String::from_utf8_lossy(&spec.request.0))?,
             source: spec.extra.get(SOURCE_ADDRESS).and_then(|all| all.first()?.parse().ok()),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -67,7 +68,7 @@ pub fn expired(cron: &CronJob, jobs: &[Arc<Job>]) -> Vec<Arc<Job>> {
     let beyond = limits.into_iter().flat_map(|(kind, limit)| {
         let mut ended = jobs.to_vec();
         ended.retain(|job| job.status.conditions.holding(kind).is_some() && !job.is_terminating());
-        ended.sort_by_cached_key(|job| (job.status.start_time.clone(), job.name().to_owned()));
+        ended.order_by_key(|job| (job.status.start_time.clone(), job.name().to_owned()));
         ended.into_iter().rev().skip(limit.unwrap_or(usize::MAX))
     });
     beyond.collect()

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base::order::{CollectOrdered, Order};
 use client::light::{Node, Pod};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -50,9 +51,9 @@ impl<'a> State<'a> {
         let slots = nodes
             .iter()
             .map(|node| (node.name(), Slot { fit: placement.fit(node), pods: Vec::new() }));
-        let mut state = Self { set, hash, now, slots: slots.collect(), stranded: Vec::new() };
+        let mut state = Self { set, hash, now, slots: slots.collect_map(), stranded: Vec::new() };
         pods.retain(|pod| !(pod.is_finished() && pod.is_terminating()));
-        pods.sort_by_key(|pod| (pod.node().is_none(), pod.metadata.creation_timestamp.clone()));
+        pods.order_by_key(|pod| (pod.node().is_none(), pod.metadata.creation_timestamp.clone()));
         for pod in pods {
             let Some(node) = target(&pod) else { continue };
             match state.slots.get_mut(node.as_str()) {

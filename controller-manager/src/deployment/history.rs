@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
+
 use super::draft::Draft;
 use crate::objects::{Deployment, Light, ReplicaSet};
 
@@ -11,7 +13,7 @@ pub fn excess(deployment: &Deployment, old: &[Draft]) -> Vec<Arc<ReplicaSet>> {
     let Some(limit) = deployment.revision_history_limit() else { return Vec::new() };
     let mut kept: Vec<&Draft> = old.iter().filter(|draft| !draft.set.is_terminating()).collect();
     let Some(excess) = kept.len().checked_sub(limit) else { return Vec::new() };
-    kept.sort_by_key(|draft| (draft.revision(), draft.age()));
+    kept.order_by_key(|draft| (draft.revision(), draft.age()));
     let emptied = |draft: &&&Draft| {
         let set = &draft.set;
         let observed = set.status.observed_generation.unwrap_or(0);

@@ -1,6 +1,8 @@
 //! Scaling of a resized or paused Deployment: its existing ReplicaSets are scaled, and no new
 //! revision starts.
 
+use base::order::Order;
+
 use super::annotations::{DESIRED_REPLICAS, MAX_REPLICAS, number};
 use super::bounds::max_size;
 use super::draft::{Draft, to_count, total};
@@ -60,11 +62,11 @@ fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
         sets.old.iter_mut().chain(&mut sets.new).filter(|draft| draft.is_active()).collect();
     let to_add = i64::from(allowed) - total(drafts.iter().map(|draft| &**draft));
     // Largest first. Among equals, the newer one grows first and the older one shrinks first.
-    drafts.sort_by(|one, other| one.age().cmp(&other.age()));
+    drafts.order_by(|one, other| one.age().cmp(&other.age()));
     if to_add > 0 {
         drafts.reverse();
     }
-    drafts.sort_by_key(|draft| std::cmp::Reverse(draft.replicas));
+    drafts.order_by_key(|draft| std::cmp::Reverse(draft.replicas));
     let mut added = 0;
     let mut sizes: Vec<i64> = Vec::with_capacity(drafts.len());
     for draft in &drafts {

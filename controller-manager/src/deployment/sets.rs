@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
+
 use super::draft::{Draft, sum, to_count};
 use super::{annotations, bounds, template};
 use crate::objects::{Deployment, ReplicaSet};
@@ -18,7 +20,7 @@ impl Sets {
     /// revision and minReadySeconds.
     pub fn of(deployment: &Deployment, sets: &[Arc<ReplicaSet>]) -> Self {
         let mut old: Vec<Draft> = sets.iter().map(Draft::of).collect();
-        old.sort_by(|one, other| one.age().cmp(&other.age()));
+        old.order_by(|one, other| one.age().cmp(&other.age()));
         let current = deployment.spec.template.value();
         let is_current = |draft: &Draft| template::same(&draft.set.spec.template.value(), &current);
         let new = old.iter().position(is_current).map(|index| old.remove(index));

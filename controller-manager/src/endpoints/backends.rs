@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::Order;
 use client::light::Pod;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -58,7 +59,7 @@ pub fn ports(service: &Service, pod: &Pod) -> Vec<Port> {
             })
         })
         .collect();
-    ports.sort();
+    ports.order();
     ports
 }
 

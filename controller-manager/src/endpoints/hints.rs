@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::light::Node;
 use objects::quantity::Quantity;
 
@@ -71,7 +72,7 @@ fn allocate(zones: &Zones, mut served: Vec<String>) -> Option<Vec<String>> {
     let mut needed: BTreeMap<&String, usize> = zones
         .iter()
         .map(|(zone, cpu)| (zone, (cpu * per_cpu / MAX_LOAD).ceil() as usize))
-        .collect();
+        .collect_map();
     if zones.len() < 2 || needed.values().sum::<usize>() > served.len() {
         return None;
     }

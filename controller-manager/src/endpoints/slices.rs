@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use base::order::Order;
 use client::light::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
@@ -103,7 +104,7 @@ fn plan_family(
     mut existing: Vec<Arc<EndpointSlice>>,
     plan: &mut Plan,
 ) {
-    existing.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
+    existing.order_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
     let mut by_ports: HashMap<String, Vec<Arc<EndpointSlice>>> = HashMap::new();
     for slice in existing {
         by_ports.entry(ports_key(&slice.ports)).or_default().push(slice);
@@ -237,7 +238,7 @@ pub fn ports_key(ports: &[Port]) -> String {
             format!("{name}/{:?}/{protocol}/{app}", port.port)
         })
         .collect();
-    keys.sort();
+    keys.order();
     keys.join(" ")
 }
 

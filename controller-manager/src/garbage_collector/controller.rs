@@ -190,7 +190,8 @@ impl Monitors {
             }
             let (synced, signal) = watch::channel(false);
             let monitor = follow(self.client.clone(), kind.clone(), self.shared.clone(), synced);
-            self.running.insert(key, (kind.clone(), self.tasks.spawn(monitor.in_current_span())));
+            let task = base::task::spawn_in(&mut self.tasks, monitor.in_current_span());
+            self.running.insert(key, (kind.clone(), task));
             signals.push(signal);
         }
         signals

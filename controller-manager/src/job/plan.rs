@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use base::order::Order;
 use client::light::Pod;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -64,7 +65,7 @@ impl Plan {
         outcome: Option<&Outcome>,
     ) {
         let mut tracked: Vec<&Arc<Pod>> = pods.iter().filter(|pod| is_tracked(pod)).collect();
-        tracked.sort_by_cached_key(|pod| finish_time(pod));
+        tracked.order_by_key(|pod| finish_time(pod));
         let mut listed = self.count_released(&tracked);
         let is_ending = outcome.is_some() || job.is_terminating();
         let is_failing = outcome.is_some_and(|outcome| outcome.kind == FAILURE);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
 use client::light::Pod;
 
 use crate::objects::{Light, PodExt};
@@ -38,7 +39,7 @@ fn excess(pods: &[Arc<Pod>], threshold: usize) -> Vec<(Arc<Pod>, Reason)> {
     if threshold == 0 || finished.len() <= threshold {
         return Vec::new();
     }
-    finished.sort_by_cached_key(|pod| {
+    finished.order_by_key(|pod| {
         let evicted = pod.status.reason.as_deref() == Some("Evicted");
         let created = pod.metadata.creation_timestamp.as_ref().map(|time| time.0);
         (!evicted, created, pod.name().to_owned())

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use cel::admission::{Expression, Expressions, Fault, Validation};
 use cel::{Environment, Schema};
 use serde_json::{Value, json};
@@ -20,7 +21,7 @@ pub fn versions<'a>(spec: &'a Spec, group: &str, plural: &str) -> BTreeSet<&'a s
         .flat_map(|rule| rule.api_versions.iter().map(String::as_str))
         .filter(|version| *version != "*")
         .take(MAX_KINDS)
-        .collect()
+        .collect_set()
 }
 
 /// `status.typeChecking` for kinds, each with its name in messages.

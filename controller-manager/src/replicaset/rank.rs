@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use base::order::Order;
 use client::light::Pod;
 use jiff::Timestamp;
 
@@ -22,7 +23,7 @@ pub fn sort_for_deletion(pods: &mut [Arc<Pod>], related: &[Arc<Pod>], now: Times
         *crowd.entry(pod.node().unwrap_or_default()).or_default() += 1;
     }
     // Stable, with a key computed once per Pod, so that comparisons are cheap and consistent.
-    pods.sort_by_cached_key(|pod| {
+    pods.order_by_key(|pod| {
         let crowd = crowd.get(pod.node().unwrap_or_default()).copied().unwrap_or(0);
         Rank::of(pod, crowd, now)
     });

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::light::Pod;
 use client::{Cache, Delta, ObjectKey};
 use objects::quantity::Quantity;
@@ -79,7 +80,7 @@ impl Reconciler for Quotas {
 
     fn forget(&self, _key: &ObjectKey) {
         let quotas = self.quotas.list();
-        let wanted: BTreeSet<&str> = quotas.iter().flat_map(|quota| resources(quota)).collect();
+        let wanted: BTreeSet<&str> = quotas.iter().flat_map(|quota| resources(quota)).collect_set();
         self.monitors.retain(|resource| wanted.contains(resource));
     }
 }
@@ -90,7 +91,7 @@ async fn count(api: &Session, quota: &Quota, kind: &Kind) -> Result<Amounts> {
     let mut total: Amounts = limits(quota)
         .filter(|limit| counted_resource(limit) == Some(&resource))
         .map(|limit| (limit.to_owned(), Quantity::ZERO))
-        .collect();
+        .collect_map();
     let scopes = json!({"spec": quota.spec});
     let mut add = |object: Value| {
         if in_scope(&scopes, &resource, &object) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use base::order::CollectOrdered;
 use client::cache::Event;
 use kube::discovery::verbs;
 use objects::quota::counted_resource;
@@ -19,7 +20,7 @@ pub fn limits(quota: &Quota) -> impl Iterator<Item = &str> {
 }
 
 pub fn resources(quota: &Quota) -> BTreeSet<&str> {
-    limits(quota).filter_map(counted_resource).collect()
+    limits(quota).filter_map(counted_resource).collect_set()
 }
 
 pub fn counts(resource: &str) -> impl Fn(&Quota) -> bool {
@@ -67,7 +68,7 @@ fn start(api: &Session, kind: &Arc<Kind>) -> Monitor {
     let mut task = JoinSet::new();
     // Pods come from the shared cache, which can tell the changes that matter.
     if kind.group_resource() != "pods" {
-        task.spawn(watch(api.clone(), kind.clone()).in_current_span());
+        base::task::spawn_in(&mut task, watch(api.clone(), kind.clone()).in_current_span());
     }
     Monitor { kind: kind.clone(), _task: task }
 }

@@ -37,7 +37,8 @@ impl Reconciler for Publisher {
     }
 
     async fn reconcile(&self, api: &Session, namespace: &Namespace) -> Result<Requeue> {
-        let data = BTreeMap::from([("ca.crt".to_owned(), self.0.borrow().clone())]);
+        let mut data = BTreeMap::new();
+        data.insert("ca.crt".to_owned(), self.0.borrow().clone());
         match api.cache::<RootCa>().find(namespace.name(), NAME) {
             Some(existing) if existing.data == data => {}
             Some(existing) => {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::light::Pod;
 use client::{Delta, ObjectKey};
 use serde_json::json;
@@ -125,7 +126,7 @@ impl StatefulSets {
 }
 
 fn by_ordinal(set: &StatefulSet, pods: &[Arc<Pod>]) -> BTreeMap<usize, Arc<Pod>> {
-    pods.iter().filter_map(|pod| Some((set.ordinal_of(pod.name())?, pod.clone()))).collect()
+    pods.iter().filter_map(|pod| Some((set.ordinal_of(pod.name())?, pod.clone()))).collect_map()
 }
 
 /// Restores a Pod's labels and claims, and applies the retention policy.

@@ -3,6 +3,7 @@
 //! The controllers cannot do that: they first write the volume's phase, which a full store refuses.
 //! They find the directory gone once the store has space.
 
+use base::task::BoxFuture;
 use client::light::{Claim, Volume};
 use kube::Client;
 
@@ -15,26 +16,33 @@ use crate::objects::Light;
 impl LocalVolumes {
     /// Removes the directories on this host that the controllers would. Needs no space in the store, and goes on
     /// after a failure.
-    pub async fn free_deleted(&self, admin: &Client) -> Result<()> {
-        let volumes: Vec<Volume> = Collection::of::<Volume>(admin, "").list().await?;
-        let mut outcome = Ok(());
-        for volume in volumes {
-            let path = self.directory.join(volume.name());
-            let named = volume.spec.host_path.as_ref().and_then(|source| source["path"].as_str());
-            let is_ours = volume.annotation(PROVISIONED_BY) == Some(NAME)
-                && volume.spec.persistent_volume_reclaim_policy == "Delete"
-                && named == path.to_str()
-                && path.exists();
-            let free = async {
-                if is_ours && is_released(admin, &volume).await? {
-                    let removed = self.remove_directory(&path).await;
-                    removed.map_err(|source| Error::Directory { verb: "remove", path, source })?;
-                }
-                Ok(())
-            };
-            outcome = outcome.and(free.await);
-        }
-        outcome
+    pub fn free_deleted<'a>(&'a self, admin: &'a Client) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let volumes: Vec<Volume> = Collection::of::<Volume>(admin, "").list().await?;
+            let mut outcome = Ok(());
+            for volume in volumes {
+                let path = self.directory.join(volume.name());
+                let named =
+                    volume.spec.host_path.as_ref().and_then(|source| source["path"].as_str());
+                let is_ours = volume.annotation(PROVISIONED_BY) == Some(NAME)
+                    && volume.spec.persistent_volume_reclaim_policy == "Delete"
+                    && named == path.to_str()
+                    && path.exists();
+                let free = async {
+                    if is_ours && is_released(admin, &volume).await? {
+                        let removed = self.remove_directory(&path).await;
+                        removed.map_err(|source| Error::Directory {
+                            verb: "remove",
+                            path,
+                            source,
+                        })?;
+                    }
+                    Ok(())
+                };
+                outcome = outcome.and(free.await);
+            }
+            outcome
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The provisioner for hollow pods: volumes that have no data, and so fit every claim and every node.
 
+use base::task::BoxFuture;
 use client::light::{Claim, StorageClass, Volume};
 use client::local_volume::PREFIX;
 use kube::Client;
@@ -17,20 +18,22 @@ pub(super) const NAME: &str = objects::local_volume::HOLLOW;
 const PARENT: &str = "/volume-of-simulated-pods";
 
 /// Creates the StorageClass unless its name is taken, as the default unless there is one.
-pub async fn install_class(admin: &Client) -> Result<()> {
-    let objects = Collection::of::<StorageClass>(admin, "");
-    let classes: Vec<StorageClass> = objects.list().await?;
-    if classes.iter().any(|class| class.name() == CLASS) {
-        return Ok(());
-    }
-    let is_first = !classes.iter().any(is_default);
-    let class = json!({
-        "apiVersion": "storage.k8s.io/v1",
-        "kind": "StorageClass",
-        "metadata": {"name": CLASS, "annotations": {DEFAULT_CLASS: is_first.to_string()}},
-        "provisioner": NAME,
-    });
-    objects.create::<StorageClass>(&class).await.map(drop)
+pub fn install_class(admin: &Client) -> BoxFuture<'_, Result<()>> {
+    Box::pin(async move {
+        let objects = Collection::of::<StorageClass>(admin, "");
+        let classes: Vec<StorageClass> = objects.list().await?;
+        if classes.iter().any(|class| class.name() == CLASS) {
+            return Ok(());
+        }
+        let is_first = !classes.iter().any(is_default);
+        let class = json!({
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "StorageClass",
+            "metadata": {"name": CLASS, "annotations": {DEFAULT_CLASS: is_first.to_string()}},
+            "provisioner": NAME,
+        });
+        objects.create::<StorageClass>(&class).await.map(drop)
+    })
 }
 
 /// Runs until cancelled.

@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::task::BoxFuture;
 use client::light::{Claim, Node, StorageClass, Volume};
 use client::local_volume::{self, HOLDS_VOLUMES, OF_K3S, PREFIX, Step};
 use kube::Client;
@@ -43,45 +44,49 @@ pub struct LocalVolumes {
 impl LocalVolumes {
     /// Creates the StorageClass, as the default unless there is one. An existing one follows the
     /// node's name, and one from a start with hollow pods is replaced.
-    pub async fn install_class(&self, admin: &Client) -> Result<()> {
-        let objects = Collection::of::<StorageClass>(admin, "");
-        let mut classes: Vec<StorageClass> = objects.list().await?;
-        let hollow = classes
-            .iter()
-            .position(|class| class.name() == CLASS && class.provisioner == hollow::NAME);
-        if let Some(index) = hollow {
-            objects.delete(CLASS, &DeleteParams::default()).await?;
-            classes.remove(index);
-        }
-        let nodes = json!([
-            {"matchLabelExpressions": [{"key": HOSTNAME, "values": [self.node]}]},
-            {"matchLabelExpressions": [{"key": HOLDS_VOLUMES, "values": ["true"]}]},
-        ]);
-        let mut has_default = classes.iter().any(is_default);
-        let of_k3s = self.serves_local_path.then_some((CLASS_OF_K3S, OF_K3S));
-        for (name, provisioner) in of_k3s.into_iter().chain([(CLASS, NAME)]) {
-            // Manifests bring k3s's class too, and have no topology in it.
-            let topology = (provisioner == NAME).then_some(&nodes);
-            match classes.iter().find(|class| class.name() == name) {
-                Some(existing) if existing.provisioner == NAME => {
-                    objects.patch(name, &Patch::Merge(json!({"allowedTopologies": nodes}))).await?;
-                }
-                Some(_) => {}
-                None => {
-                    let is_first = !std::mem::replace(&mut has_default, true);
-                    let class = json!({
-                        "apiVersion": "storage.k8s.io/v1",
-                        "kind": "StorageClass",
-                        "metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_first.to_string()}},
-                        "provisioner": provisioner,
-                        "volumeBindingMode": "WaitForFirstConsumer",
-                        "allowedTopologies": topology,
-                    });
-                    objects.create::<StorageClass>(&class).await?;
+    pub fn install_class<'a>(&'a self, admin: &'a Client) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let objects = Collection::of::<StorageClass>(admin, "");
+            let mut classes: Vec<StorageClass> = objects.list().await?;
+            let hollow = classes
+                .iter()
+                .position(|class| class.name() == CLASS && class.provisioner == hollow::NAME);
+            if let Some(index) = hollow {
+                objects.delete(CLASS, &DeleteParams::default()).await?;
+                classes.remove(index);
+            }
+            let nodes = json!([
+                {"matchLabelExpressions": [{"key": HOSTNAME, "values": [self.node]}]},
+                {"matchLabelExpressions": [{"key": HOLDS_VOLUMES, "values": ["true"]}]},
+            ]);
+            let mut has_default = classes.iter().any(is_default);
+            let of_k3s = self.serves_local_path.then_some((CLASS_OF_K3S, OF_K3S));
+            for (name, provisioner) in of_k3s.into_iter().chain([(CLASS, NAME)]) {
+                // Manifests bring k3s's class too, and have no topology in it.
+                let topology = (provisioner == NAME).then_some(&nodes);
+                match classes.iter().find(|class| class.name() == name) {
+                    Some(existing) if existing.provisioner == NAME => {
+                        objects
+                            .patch(name, &Patch::Merge(json!({"allowedTopologies": nodes})))
+                            .await?;
+                    }
+                    Some(_) => {}
+                    None => {
+                        let is_first = !std::mem::replace(&mut has_default, true);
+                        let class = json!({
+                            "apiVersion": "storage.k8s.io/v1",
+                            "kind": "StorageClass",
+                            "metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_first.to_string()}},
+                            "provisioner": provisioner,
+                            "volumeBindingMode": "WaitForFirstConsumer",
+                            "allowedTopologies": topology,
+                        });
+                        objects.create::<StorageClass>(&class).await?;
+                    }
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn serves(&self, provisioner: Option<&str>) -> bool {
@@ -94,7 +99,7 @@ impl LocalVolumes {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => {
                 let parent = self.directory.clone();
-                tokio::task::spawn_blocking(move || base::file::sync_directory(&parent)).await?
+                base::task::spawn_blocking(move || base::file::sync_directory(&parent)).await?
             }
         }
     }
@@ -136,7 +141,7 @@ fn volume(name: &str, node: &str, path: &Path, claim: &Claim, class: &StorageCla
 }
 
 async fn create_directory(path: PathBuf) -> io::Result<()> {
-    tokio::task::spawn_blocking(move || local_volume::create_directory(&path)).await?
+    base::task::spawn_blocking(move || local_volume::create_directory(&path)).await?
 }
 
 /// Runs until cancelled.
