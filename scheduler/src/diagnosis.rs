@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use base::order::Order;
+
 use crate::cluster::NodeId;
 use crate::framework::{Events, Rejection};
 
@@ -80,6 +82,6 @@ impl Diagnosis {
 pub fn write_reasons(f: &mut impl fmt::Write, reasons: &BTreeMap<String, usize>) -> fmt::Result {
     let mut lines: Vec<String> =
         reasons.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
-    lines.sort();
+    lines.order();
     if lines.is_empty() { Ok(()) } else { write!(f, " {}.", lines.join(", ")) }
 }

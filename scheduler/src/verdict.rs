@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use base::order::{CollectOrdered, Order};
 use serde::Serialize;
 
 use crate::cluster::{Cluster, NodeId, PodInfo};
@@ -29,7 +30,7 @@ pub fn verdicts(profile: &Profile, cluster: &Cluster, pod: &PodInfo) -> Vec<Verd
         .pre_enqueue
         .iter()
         .filter_map(|plugin| reason(plugin.name(), plugin.pre_enqueue(pod)))
-        .collect();
+        .collect_map();
     for plugin in &profile.pre_filter {
         everywhere.extend(reason(plugin.name(), plugin.pre_filter(state, pod, cluster).map(drop)));
     }
@@ -65,7 +66,7 @@ pub fn verdicts(profile: &Profile, cluster: &Cluster, pod: &PodInfo) -> Vec<Verd
     }
     let mut all: Vec<Verdict> =
         fitting.into_iter().chain(rejected).map(|(_, verdict)| verdict).collect();
-    all.sort_by_cached_key(|verdict| (Reverse(verdict.total), verdict.node.clone()));
+    all.order_by_key(|verdict| (Reverse(verdict.total), verdict.node.clone()));
     all
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use base::order::Order;
 use findings::{Findings, Ignored, LetterCase, Refusals, as_flag};
 use serde::Deserialize;
 use serde_json::Value;
@@ -186,7 +187,7 @@ impl ProfileSettings {
         known.extend(REQUIRED.map(|(_, name)| name).into_iter().chain(UNREAD_PLUGINS));
         known.extend(defaults.filter.iter().map(|plugin| plugin.name()));
         known.extend(defaults.score.iter().map(|(plugin, _)| plugin.name()));
-        known.sort_unstable();
+        known.order();
         known.dedup();
         for (point, set) in &self.plugins {
             let field = format!("plugins.{point}");

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use futures::future::{BoxFuture, join_all};
 use kube::Client;
 use kube::api::{GetParams, Request};
@@ -31,7 +32,7 @@ pub async fn consult(
     let request = Request::new(format!("/api/v1/namespaces/{}/pods", pod.key.namespace));
     let request = request.get(&pod.key.name, &GetParams::default());
     let whole: Value = client.request(request.map_err(kube::Error::BuildRequest)?).await?;
-    let mut advice = Advice(offered.into_iter().map(|name| (name, Ok(0))).collect());
+    let mut advice = Advice(offered.into_iter().map(|name| (name, Ok(0))).collect_map());
     let mut scorers = Vec::new();
     for extender in extenders {
         let settings = &extender.settings;

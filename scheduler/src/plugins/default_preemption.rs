@@ -1,6 +1,6 @@
 //! The DefaultPreemption plug-in.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use client::ObjectKey;
@@ -159,7 +159,7 @@ fn by_protection(
     cluster: &Cluster,
     pods: &[Arc<PodInfo>],
 ) -> (Vec<Arc<PodInfo>>, Vec<Arc<PodInfo>>) {
-    let mut allowed = BTreeMap::new();
+    let mut allowed = HashMap::new();
     pods.iter().cloned().partition(|pod| {
         let mut exceeds = false;
         for budget in cluster.budgets.list_namespace(&pod.key.namespace) {

@@ -1,5 +1,7 @@
 //! The NodeAffinity plug-in.
 
+use base::order::CollectOrdered;
+
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, PreScore, Rejection, Relevance, Score,
@@ -35,7 +37,7 @@ impl PreFilter for NodeAffinity {
                 Err(Rejection::final_("pod affinity terms conflict"))
             }
             Some(names) => {
-                let names = names.into_iter().map(str::to_owned).collect();
+                let names = names.into_iter().map(str::to_owned).collect_set();
                 Ok((Relevance::Relevant, Nodes::Named(names)))
             }
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use base::order::CollectOrdered;
 use client::ObjectKey;
 
 use super::Storage;
@@ -46,7 +47,7 @@ impl NodeVolumeLimits {
         let attached = attaching.attached.get(&*node.name).into_iter().flatten();
         let used = node.pods().iter().flat_map(|pod| self.volumes_of(pod));
         let present = used.chain(attached.filter_map(|name| self.volume(name)));
-        let present: BTreeSet<_> = present.filter(|id| id.driver == driver).collect();
+        let present: BTreeSet<_> = present.filter(|id| id.driver == driver).collect_set();
         let new = attaching.wanted.difference(&present).filter(|id| id.driver == driver).count();
         new > 0 && (present.len() + new) as u64 > limit
     }
@@ -69,7 +70,7 @@ impl PreFilter for NodeVolumeLimits {
         pod: &PodInfo,
         _: &Cluster,
     ) -> Result<(Relevance, Nodes), Rejection> {
-        let wanted: BTreeSet<_> = self.volumes_of(pod).collect();
+        let wanted: BTreeSet<_> = self.volumes_of(pod).collect_set();
         let Some(csi) = self.0.csi.get().filter(|_| !wanted.is_empty()) else {
             return Ok((Relevance::Skip, Nodes::All));
         };
@@ -90,7 +91,7 @@ impl Filter for NodeVolumeLimits {
         };
         let csi_node = csi.nodes.find("", &node.name);
         let installed = csi_node.as_ref().map_or(&[][..], |node| &node.spec.drivers);
-        for driver in attaching.wanted.iter().map(|id| &*id.driver).collect::<BTreeSet<_>>() {
+        for driver in attaching.wanted.iter().map(|id| &*id.driver).collect_set() {
             if let Some(entry) = installed.iter().find(|entry| entry.name == driver) {
                 let limit = entry.allocatable.count.and_then(|count| count.try_into().ok());
                 if limit.is_some_and(|limit| self.exceeds(attaching, node, driver, limit)) {

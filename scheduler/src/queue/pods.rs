@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::Order;
 use base::spare::Spare;
 use tokio::time::Instant;
 
@@ -146,8 +147,9 @@ impl SchedulingQueue {
     /// Asks the PreEnqueue plug-ins again about the pods that they keep out, oldest first.
     pub fn ungate(&mut self, profile: &Profile) {
         let gated = self.entries.iter().filter(|(_, entry)| entry.place == Place::Gated);
-        let gated: BTreeMap<_, _> = gated.map(|(uid, entry)| (entry.ticket, uid.clone())).collect();
-        gated.values().for_each(|uid| self.activate(uid, profile));
+        let mut gated: Vec<_> = gated.map(|(uid, entry)| (entry.ticket, uid.clone())).collect();
+        gated.order();
+        gated.iter().for_each(|(_, uid)| self.activate(uid, profile));
     }
 
     /// The number of attempts to schedule a pod, and the start of the first. `None` before that.

@@ -1,11 +1,11 @@
 //! The start of the caches that only some pods need. Such pods stay out of the queue meanwhile.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 
-use client::{Cache, Decode};
-use kube::core::{ApiResource, ObjectMeta};
-use kube::{Api, Client, Resource};
+use client::cache::{AnyCache, Config, Object, Source};
+use client::{Cache, Decode, ResourceType};
+use kube::core::ObjectMeta;
+use kube::{Client, Resource};
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{Csi, Devices, Labels, Objects, OnDemand, Owners, PodInfo};
@@ -62,25 +62,37 @@ impl Demand {
     }
 
     pub async fn start_whole_nodes(&self) -> Objects {
-        let api =
-            Api::all_with(self.client.clone(), &ApiResource::erase::<client::light::Node>(&()));
-        let nodes = Objects::start_pruned(api, Default::default(), self.token.clone(), |node| {
+        let resource = ResourceType::of::<client::light::Node>();
+        let source = Source::new(&self.client, resource, "", Config::default());
+        let nodes = Objects::start_from(source, self.token.clone(), |node| {
             node.metadata.managed_fields = None
         });
-        listed(nodes, "nodes").await
+        Cache::from_untyped(listed(nodes.into_untyped(), "nodes").await)
     }
 
     async fn start<K>(&self, prune: fn(&mut K)) -> Cache<K>
     where
-        K: Resource<DynamicType = ()> + Clone + Debug + Decode + Send + Sync + 'static,
+        K: Resource<DynamicType = ()> + Object + Decode,
     {
-        let api = Api::all(self.client.clone());
-        let cache = Cache::start_pruned(api, Default::default(), self.token.clone(), prune);
-        listed(cache, &K::plural(&())).await
+        let cache = start_cache(&self.client, &self.token, Config::default(), prune);
+        Cache::from_untyped(listed(cache.into_untyped(), &K::plural(&())).await)
     }
 }
 
-async fn listed<K: Resource>(cache: Cache<K>, plural: &str) -> Cache<K> {
+pub(super) fn start_cache<K>(
+    client: &Client,
+    token: &CancellationToken,
+    selectors: Config,
+    prune: fn(&mut K),
+) -> Cache<K>
+where
+    K: Resource<DynamicType = ()> + Object + Decode,
+{
+    let source = Source::new(client, ResourceType::of::<K>(), "", selectors);
+    Cache::start_from(source, token.clone(), prune)
+}
+
+async fn listed(cache: AnyCache, plural: &str) -> AnyCache {
     while tokio::time::timeout(SYNC_WARNING, cache.synced()).await.is_err() {
         tracing::warn!("pods wait until {plural} can be listed; check this user's role");
     }

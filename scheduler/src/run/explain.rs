@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::clock::Clock;
+use base::task::BoxFuture;
 use client::light::Pod;
 use kube::Client;
 use tokio_util::sync::CancellationToken;
@@ -15,7 +16,15 @@ use crate::verdict::{Verdict, verdicts};
 
 /// The verdict on each node, best first. A pod that has its node is judged as if it were new.
 /// Waits for as long as the cluster cannot be listed.
-pub async fn explain(
+pub fn explain(
+    client: Client,
+    settings: &[ProfileSettings],
+    pod: Pod,
+) -> BoxFuture<'_, Result<Vec<Verdict>, String>> {
+    Box::pin(judge_nodes(client, settings, pod))
+}
+
+async fn judge_nodes(
     client: Client,
     settings: &[ProfileSettings],
     mut pod: Pod,

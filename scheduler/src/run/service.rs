@@ -4,9 +4,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::clock::Clock;
-use base::task::catch_panic;
+use base::task::{BoxFuture, catch_panic};
+use client::cache::Object;
 use client::{Cache, Connector, Delta, EventRecorder};
-use kube::Resource;
 use objects::Identity;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -105,11 +105,13 @@ impl Shared {
 /// Schedules pods as `system:kube-scheduler` until `cancel` is cancelled, which aborts the bindings
 /// under way: the next scheduler reads from the API which of them succeeded. Also ends after a panic
 /// that may have left its state inconsistent.
-pub async fn run(config: Config, cancel: CancellationToken) {
-    let token = cancel.child_token();
-    // Stops caches and recorder however this function ends.
-    let _guard = token.clone().drop_guard();
-    cancel.run_until_cancelled(schedule(config, token)).await;
+pub fn run(config: Config, cancel: CancellationToken) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let token = cancel.child_token();
+        // Stops caches and recorder however this function ends.
+        let _guard = token.clone().drop_guard();
+        cancel.run_until_cancelled(schedule(config, token)).await;
+    })
 }
 
 async fn schedule(config: Config, token: CancellationToken) {
@@ -213,11 +215,7 @@ fn devices_changed(shared: &Shared) {
     shared.core().retry_all(Events::DEVICES, &shared.profile);
 }
 
-fn subscribe<K: Resource + 'static>(
-    shared: &Arc<Shared>,
-    cache: &Cache<K>,
-    handler: fn(&Shared, &Delta<K>),
-) {
+fn subscribe<K: Object>(shared: &Arc<Shared>, cache: &Cache<K>, handler: fn(&Shared, &Delta<K>)) {
     // The caches own the handlers, and `shared` owns caches: a strong reference would be a cycle.
     let weak = Arc::downgrade(shared);
     cache.on_change(move |delta| {

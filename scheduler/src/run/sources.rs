@@ -1,15 +1,14 @@
 //! The caches that the scheduler reads, and the plug-ins that depend on them.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 
 use base::clock::Clock;
 use client::light::{Namespace, Node, Pod};
 use client::{Cache, Decode, cache};
-use kube::{Api, Client, Resource};
+use kube::{Client, Resource};
 use tokio_util::sync::CancellationToken;
 
-use super::demand::{Demand, lighten};
+use super::demand::{Demand, lighten, start_cache};
 use crate::cluster::Budget;
 use crate::configuration::ProfileSettings;
 use crate::framework::Profile;
@@ -39,13 +38,8 @@ impl Sources {
         };
         Self {
             nodes: all(client, token),
-            pods: Cache::start_pruned(Api::all(client.clone()), unfinished, token.clone(), prune),
-            namespaces: Cache::start_pruned(
-                Api::all(client.clone()),
-                every,
-                token.clone(),
-                lighten,
-            ),
+            pods: start_cache(client, token, unfinished, prune),
+            namespaces: start_cache(client, token, every, lighten),
             budgets: all(client, token),
             volume_binding: Arc::new(VolumeBinding::new(client.clone(), storage.clone())),
             demand: Arc::new(Demand {
@@ -99,9 +93,9 @@ impl Sources {
 
 fn all<K>(client: &Client, token: &CancellationToken) -> Cache<K>
 where
-    K: Resource<DynamicType = ()> + Clone + Debug + Decode + Send + Sync + 'static,
+    K: Resource<DynamicType = ()> + cache::Object + Decode,
 {
-    Cache::start(Api::all(client.clone()), cache::Config::default(), token.clone())
+    start_cache(client, token, cache::Config::default(), |_| {})
 }
 
 /// The pod of a built-in part takes no place and no host port, and so counts as one that has ended.

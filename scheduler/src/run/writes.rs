@@ -26,7 +26,7 @@ impl Writes {
         let (running, ended) = oneshot::channel();
         let write = write.in_current_span();
         let earlier = self.last.insert(uid, ended);
-        self.tasks.spawn(async move {
+        base::task::spawn_in(&mut self.tasks, async move {
             if let Some(earlier) = earlier {
                 let _ = earlier.await;
             }

@@ -61,7 +61,7 @@ pub fn light_node(node: Value) -> Arc<Node> {
     Arc::new(serde_json::from_value(node).expect("a node"))
 }
 
-pub fn cache<K: kube::Resource + serde::de::DeserializeOwned>(
+pub fn cache<K: client::cache::Object + serde::de::DeserializeOwned>(
     objects: impl IntoIterator<Item = Value>,
 ) -> client::Cache<K> {
     client::Cache::of(

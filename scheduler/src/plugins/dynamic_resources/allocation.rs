@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::light::resource_claim::{Allocated, Allocation, Claim, Configuration, Grant};
 use client::light::{Amount, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm};
 
@@ -31,7 +32,7 @@ fn result(Pick { request, device, shares, .. }: &Pick<'_>) -> Grant {
         share_id: device.is_shared.then(|| uuid::Uuid::new_v4().to_string()),
         admin_access: request.terms.admin_access,
         tolerations: request.terms.tolerations.clone(),
-        consumed_capacity: consumed.collect(),
+        consumed_capacity: consumed.collect_map(),
         binding_conditions: device.published().binding_conditions.clone(),
         binding_failure_conditions: device.published().binding_failure_conditions.clone(),
     }

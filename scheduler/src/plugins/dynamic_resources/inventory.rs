@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use base::order::Order;
 use client::light::resource_claim::Grant;
 use client::light::resource_slice::{Counters, Published, Slice, TaintRule};
 use client::light::{Node, NodeSelector, Taint};
@@ -180,7 +181,7 @@ impl Inventory {
         let networked = self.networked.iter().filter(|(reach, _)| reach.includes(node));
         let mut all: Vec<_> =
             local.into_iter().flatten().chain(networked.map(|(_, id)| id)).copied().collect();
-        all.sort_by_key(|id| !self.devices[*id].published().binding_conditions.is_empty());
+        all.order_by_key(|id| !self.devices[*id].published().binding_conditions.is_empty());
         all
     }
 }

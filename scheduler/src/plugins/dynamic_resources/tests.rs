@@ -10,7 +10,7 @@ use crate::cluster::{Devices, PodInfo};
 
 const FULL: &str = "cannot allocate all claims";
 
-fn objects<K: kube::Resource + serde::de::DeserializeOwned>(
+fn objects<K: client::cache::Object + serde::de::DeserializeOwned>(
     namespace: &str,
     specs: &[Value],
 ) -> Cache<K> {

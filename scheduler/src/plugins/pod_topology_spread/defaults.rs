@@ -1,5 +1,6 @@
 //! Default constraints: a pod without any is spread among the pods of its Services and its controller.
 
+use base::order::Order;
 use client::cache::Term;
 use client::light::TopologySpreadConstraint;
 use client::placement::label_selector;
@@ -96,7 +97,7 @@ fn siblings(pod: &PodInfo, owners: &Owners) -> Option<LabelSelector> {
     let labels = pod.labels.terms(namespace);
     let mut services = owners.services.selecting(by_selector, namespace, &labels);
     // Replicas share their counts only if their selectors are equal, also in order.
-    services.sort_unstable_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
+    services.order_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
     services.retain(|one| {
         one.spec.selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value))
     });

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
 use client::Cache;
 use client::light::{Claim, ClaimVolume, Node, StorageClass, Volume};
 use client::placement::best_volume;
@@ -81,7 +82,7 @@ impl Storage {
         }
         if !needs.delayed.is_empty() {
             // Small claims first, so that they leave the large volumes.
-            needs.delayed.sort_by_key(|(claim, ..)| {
+            needs.delayed.order_by_key(|(claim, ..)| {
                 Some(Quantity::parse(claim.spec.resources.requests.get("storage")?).ok()?.value())
             });
             needs.candidates = self.volumes.list();
