@@ -26,6 +26,7 @@ mod log_limit;
 mod reception;
 mod security;
 mod server;
+mod service;
 mod upgrade;
 
 pub use limits::{Execution, Keepalive, Limits};
@@ -33,5 +34,5 @@ pub use listener::{Listener, Socket};
 pub use log_limit::LogLimit;
 pub use reception::{Choice, Named, Reception, Receptionist, Relay};
 pub use security::{Checked, Client, PeerCertificates, PeerCheck, Security};
-pub use server::{serve, serve_within};
+pub use service::{serve, serve_within};
 pub use upgrade::Upgrade;

@@ -6,19 +6,17 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use bytes::Bytes;
+use axum::body::Body;
 use futures::stream::{FuturesUnordered, StreamExt};
 use futures::{FutureExt, future::BoxFuture};
 use http::header::CONNECTION;
 use http::{HeaderValue, Request, Response, StatusCode, Version};
-use http_body::Body;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use tower::{BoxError, Service, ServiceExt};
 
 use crate::activity::{Activity, RunningBody};
 use crate::budget::{Room, Slot};
@@ -43,53 +41,35 @@ const RETIREMENT_NOTICE: Duration = Duration::from_secs(5);
 /// Log lines that clients can cause at will.
 static LOG_LIMIT: LazyLock<LogLimit> = LazyLock::new(LogLimit::default);
 
-/// Serves one socket until `stop`. Then no connection is accepted, running requests have
-/// [`Limits::drain_timeout`], and it returns once all connections have ended.
-///
-/// A [`Listener::Shared`] that is retired accepts no connection either, but cuts none: it returns once its
-/// clients have finished, or at `stop`.
-///
-/// `service` makes the service of each connection, for the client that its certificate names.
-pub async fn serve<S, B>(
-    listener: impl Into<Listener>,
-    security: impl Into<Security>,
-    limits: Limits,
-    service: impl Fn(&Client) -> S + Send + Sync + 'static,
-    stop: CancellationToken,
-) where
-    S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
-    S: Clone + Send + 'static,
-    S::Future: Send + 'static,
-    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-{
-    serve_within(limits.room(), listener, security, limits, service, stop).await;
-}
+/// Answers the requests of one connection.
+pub(crate) type Handler = Box<dyn Fn(Request<Incoming>) -> Answer + Send>;
+type Answer = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+type MakeHandler = Box<dyn Fn(&Client) -> Handler + Send + Sync>;
 
-/// As [`serve`], for listeners whose connections count together in one `room`.
-pub async fn serve_within<S, B>(
+/// The server behind [`crate::serve`].
+pub(crate) fn run(
     room: Room,
-    listener: impl Into<Listener>,
-    security: impl Into<Security>,
+    listener: Listener,
+    security: Security,
     limits: Limits,
-    service: impl Fn(&Client) -> S + Send + Sync + 'static,
+    make_handler: MakeHandler,
     stop: CancellationToken,
-) where
-    S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
-    S: Clone + Send + 'static,
-    S::Future: Send + 'static,
-    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-{
-    let listener = listener.into();
+) -> BoxFuture<'static, ()> {
     let server = Arc::new(Server {
         name: listener.to_string(),
-        security: security.into(),
+        security,
         limits,
-        service,
+        make_handler,
         handshakes: Semaphore::new(MAX_HANDSHAKES),
-        stop: stop.clone(),
+        stop,
         retired: listener.retirement(),
     });
+    Box::pin(accept_until_stopped(server, listener, room))
+}
 
+async fn accept_until_stopped(server: Arc<Server>, listener: Listener, room: Room) {
+    let limits = server.limits;
+    let stop = &server.stop;
     let possible = room.possible();
     let mut connections = JoinSet::new();
     loop {
@@ -104,7 +84,7 @@ pub async fn serve_within<S, B>(
                 let Some(slot) = stop.run_until_cancelled(room.take()).await else { break };
                 let head_timeout = limits.head_timeout(room.free(), possible);
                 let server = Arc::clone(&server);
-                connections.spawn(async move {
+                base::task::spawn_in(&mut connections, async move {
                     let asked = Arc::new(Notify::new());
                     let displaced = Arc::new(Notify::new());
                     let meter = Meter::new(server.limits.head_bytes as usize, displaced.clone());
@@ -145,12 +125,12 @@ async fn evicted(slot: &Slot, asked: &Notify) {
 }
 
 /// State shared by all connections of a listener.
-struct Server<F> {
+struct Server {
     /// The listener's address, for logs.
     name: String,
     security: Security,
     limits: Limits,
-    service: F,
+    make_handler: MakeHandler,
     handshakes: Semaphore,
     stop: CancellationToken,
     retired: CancellationToken,
@@ -163,21 +143,15 @@ enum End {
     Revoked,
 }
 
-impl<F> Server<F> {
-    async fn connection<S, B>(
+impl Server {
+    async fn connection(
         &self,
         stream: Stream,
         address: Option<SocketAddr>,
         head_timeout: Duration,
         asked: Arc<Notify>,
         meter: Meter,
-    ) where
-        F: Fn(&Client) -> S,
-        S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
-        S: Clone + Send + 'static,
-        S::Future: Send + 'static,
-        B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-    {
+    ) {
         let securing = self.security.secure(stream, address, &self.handshakes, &meter);
         let Secured { socket, client, relay } = match self.stop.run_until_cancelled(securing).await
         {
@@ -194,7 +168,7 @@ impl<F> Server<F> {
         }
         let socket = Metered { socket, meter: meter.clone() };
         let activity = self.limits.idle_timeout.map(|timeout| (Activity::new(), timeout));
-        let service = (self.service)(&client);
+        let handler = (self.make_handler)(&client);
         let counted = activity.as_ref().map(|(activity, _)| activity.clone());
         let upgrades = Upgrades::new();
         let offer_upgrade = upgrades.offer();
@@ -207,7 +181,7 @@ impl<F> Server<F> {
                 exchange.as_ref().is_some_and(|one| one.is_last || retired.is_cancelled());
             offer_upgrade(&mut request);
             let _running = counted.as_ref().map(Activity::begin);
-            let answer = service.clone().oneshot(request);
+            let answer = handler(request);
             async move {
                 let mut answer = answer.await?;
                 if let Some(exchange) = &exchange
