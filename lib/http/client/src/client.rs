@@ -8,15 +8,14 @@ use futures::future::BoxFuture;
 use http::header::PROXY_AUTHORIZATION;
 use http::{Extensions, Request, Response};
 use http_body_util::{BodyExt, Full};
-use hyper::body::{Body, Incoming};
+use hyper::body::Incoming;
 use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use tower::BoxError;
 
 use crate::error::PoolError;
 use crate::stream::HasAnswered;
 use crate::url::is_https;
-use crate::{Connector, Error};
+use crate::{Body, Connector, Error};
 
 /// As in Go.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -31,12 +30,12 @@ pub struct Limits {
 
 /// Clones share the connections. Redirects are returned like other responses.
 #[derive(Clone, Debug)]
-pub struct Client<B = Full<Bytes>> {
-    pool: legacy::Client<Connector, B>,
+pub struct Client {
+    pool: legacy::Client<Connector, Body>,
     connector: Connector,
 }
 
-impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> Client<B> {
+impl Client {
     pub fn new(connector: Connector) -> Self {
         let pool = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
@@ -52,7 +51,22 @@ impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> Client
     }
 
     /// Returns with the head of the response, and has no time limit after the connection.
-    pub async fn send(&self, mut request: Request<B>) -> Result<Response<Incoming>, Error> {
+    pub fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> BoxFuture<'_, Result<Response<Incoming>, Error>> {
+        self.send_streaming(request.map(Body::new))
+    }
+
+    /// As [`Self::send`], for a body that is not yet whole.
+    pub fn send_streaming(
+        &self,
+        request: Request<Body>,
+    ) -> BoxFuture<'_, Result<Response<Incoming>, Error>> {
+        Box::pin(self.exchange(request))
+    }
+
+    async fn exchange(&self, mut request: Request<Body>) -> Result<Response<Incoming>, Error> {
         if !is_https(request.uri())
             && let Some(proxy) = self.connector.proxies.find(request.uri())
             && let Some(credentials) = proxy.basic_auth()
@@ -65,9 +79,7 @@ impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> Client
         }
         Ok(response)
     }
-}
 
-impl Client {
     /// The whole response, of any status.
     pub fn fetch(
         &self,

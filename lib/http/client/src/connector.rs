@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use http::{Request, Response, Uri};
-use hyper::body::{Body, Incoming};
-use hyper::client::conn::{http1, http2};
+use hyper::body::Incoming;
+use hyper::client::conn::http2;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Intercept;
@@ -23,8 +23,9 @@ use tower::{BoxError, Service, ServiceExt};
 
 use crate::proxy::Proxies;
 use crate::reverse::ReverseTunnel;
+use crate::stream::log_end;
 use crate::url::{authority, endpoint, is_https};
-use crate::{Error, Proxy, Stream};
+use crate::{Body, Error, Proxy, RequestBody, Stream};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest path that fits into the address of a Unix socket.
@@ -108,7 +109,11 @@ impl Connector {
         self.socket.as_deref()
     }
 
-    pub async fn connect(&self, url: &Uri) -> Result<Stream, Error> {
+    pub fn connect<'a>(&'a self, url: &'a Uri) -> BoxFuture<'a, Result<Stream, Error>> {
+        Box::pin(self.establish(url))
+    }
+
+    async fn establish(&self, url: &Uri) -> Result<Stream, Error> {
         let (host, port) = endpoint(url);
         if host.is_empty() || !matches!(url.scheme_str(), Some("http" | "https")) {
             return Err(Error::Url(url.to_string()));
@@ -129,8 +134,8 @@ impl Connector {
     }
 
     /// A connection without TLS or proxy.
-    pub async fn open(&self, host: &str, port: u16) -> Result<Stream, Error> {
-        let opening = async {
+    pub fn open<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, Result<Stream, Error>> {
+        let opening = async move {
             for tunnel in &self.tunnels {
                 if let Ok(stream) = Box::pin(tunnel.clone().open()).await {
                     return Ok(stream);
@@ -144,40 +149,35 @@ impl Connector {
             tcp.set_nodelay(true)?;
             Ok(Stream::new(tcp))
         };
-        self.in_time(opening).await.map_err(|error| {
+        Box::pin(self.in_time(opening).map_err(move |error| {
             let address = match &self.socket {
                 Some(socket) => format!("unix {}", socket.display()).replace('\0', "@"),
                 None => format!("tcp {}", authority(host, port)),
             };
             Error::connect(address, &error)
-        })
+        }))
     }
 
-    /// Sends one request over HTTP/1 on a connection of its own, which ends with the response or is
-    /// upgraded. The request goes as it is, so it needs a `Host` header.
-    pub async fn send_once<B>(
+    /// Connects to `server` for [`Stream::send_once`].
+    pub async fn send_once(
         &self,
         server: &Uri,
-        request: Request<B>,
-    ) -> Result<Response<Incoming>, Error>
-    where
-        B: Body<Data: Send, Error: Into<BoxError>> + Send + 'static,
-    {
-        let stream = TokioIo::new(self.connect(server).await?);
-        let (mut sender, connection) = http1::handshake(stream).await?;
-        tokio::spawn(connection.with_upgrades().map(log_end));
-        Ok(sender.send_request(request).await?)
+        request: Request<impl RequestBody>,
+    ) -> Result<Response<Incoming>, Error> {
+        self.connect(server).await?.send_once(request.map(Body::new)).await
     }
 
     /// An HTTP/2 connection with prior knowledge, which ends with its last sender and stream.
-    pub async fn http2<B>(&self, server: &Uri) -> Result<http2::SendRequest<B>, Error>
-    where
-        B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static,
-    {
-        let stream = TokioIo::new(self.connect(server).await?);
-        let (sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
-        tokio::spawn(connection.map(log_end));
-        Ok(sender)
+    pub fn http2<'a>(
+        &'a self,
+        server: &'a Uri,
+    ) -> BoxFuture<'a, Result<http2::SendRequest<Body>, Error>> {
+        Box::pin(async move {
+            let stream = TokioIo::new(self.connect(server).await?);
+            let (sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
+            base::task::spawn(connection.map(log_end));
+            Ok(sender)
+        })
     }
 
     /// Tries IPv6 and IPv4 side by side, and shares the time among a name's addresses.
@@ -238,12 +238,6 @@ async fn unix(socket: &Path) -> io::Result<UnixStream> {
     }
     let (path, _open) = base::system::short_socket_path(socket)?;
     UnixStream::connect(path).await
-}
-
-fn log_end(result: hyper::Result<()>) {
-    if let Err(error) = result {
-        tracing::debug!(%error, "an outgoing connection ended");
-    }
 }
 
 /// For pools, and for tonic's channels.

@@ -9,6 +9,7 @@
 //! Each caller names its use of the proxy variables ([`Proxy`]), and follows redirects only by naming a
 //! policy ([`Redirects`]). Messages of errors leave their causes out: show them with `base::error::chain`.
 
+mod body;
 mod client;
 #[cfg(test)]
 mod client_test;
@@ -20,6 +21,7 @@ pub mod reverse;
 mod stream;
 mod url;
 
+pub use body::{Body, RequestBody};
 pub use client::{Client, Limits, read_up_to};
 pub use connector::{Connector, Dial, Versions};
 pub use error::Error;

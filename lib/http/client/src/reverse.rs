@@ -7,6 +7,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode};
 use http_body_util::Empty;
 use hyper::body::{Bytes, Incoming};
@@ -15,7 +16,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use crate::Stream;
+use crate::{Body, Stream};
 
 /// The value of the `Upgrade` header.
 pub const PROTOCOL: &str = "coracle-tunnel";
@@ -28,34 +29,40 @@ const STREAM_WINDOW: u32 = 512 << 10;
 /// Room for all streams, so that readers who pause hold up no others.
 const CONNECTION_WINDOW: u32 = MAX_STREAMS * STREAM_WINDOW;
 
+/// The future that carries a tunnel, and ends with it.
+pub type Carrier = BoxFuture<'static, hyper::Result<()>>;
+
 /// The end that opens connections.
 #[derive(Clone, Debug)]
-pub struct ReverseTunnel(SendRequest<Empty<Bytes>>);
+pub struct ReverseTunnel(SendRequest<Body>);
 
 impl ReverseTunnel {
-    /// Also returns the future that carries the tunnel, and ends with it.
-    pub async fn accept<T>(
-        stream: T,
-    ) -> hyper::Result<(Self, impl Future<Output = hyper::Result<()>>)>
-    where
-        T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    {
-        let (sender, connection) = hyper::client::conn::http2::Builder::new(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_TIMEOUT)
-            .keep_alive_while_idle(true)
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .handshake(TokioIo::new(stream))
-            .await?;
-        Ok((Self(sender), connection))
+    pub async fn accept(
+        stream: impl AsyncRead + AsyncWrite + Send + 'static,
+    ) -> hyper::Result<(Self, Carrier)> {
+        Self::handshake(Stream::new(stream)).await
+    }
+
+    fn handshake(stream: Stream) -> BoxFuture<'static, hyper::Result<(Self, Carrier)>> {
+        Box::pin(async move {
+            let (sender, connection) =
+                hyper::client::conn::http2::Builder::new(TokioExecutor::new())
+                    .timer(TokioTimer::new())
+                    .keep_alive_interval(PING_INTERVAL)
+                    .keep_alive_timeout(PING_TIMEOUT)
+                    .keep_alive_while_idle(true)
+                    .initial_stream_window_size(STREAM_WINDOW)
+                    .initial_connection_window_size(CONNECTION_WINDOW)
+                    .handshake(TokioIo::new(stream))
+                    .await?;
+            Ok((Self(sender), Box::pin(connection) as Carrier))
+        })
     }
 
     pub(crate) async fn open(mut self) -> io::Result<Stream> {
         let opening = async {
             let request =
-                Request::connect("tunnel:1").body(Empty::new()).map_err(io::Error::other)?;
+                Request::connect("tunnel:1").body(Body::empty()).map_err(io::Error::other)?;
             let response = self.0.send_request(request).await.map_err(io::Error::other)?;
             if response.status() != StatusCode::OK {
                 return Err(io::ErrorKind::ConnectionRefused.into());
@@ -69,30 +76,31 @@ impl ReverseTunnel {
 }
 
 /// The far end: joins each connection to `target`, until the tunnel ends.
-pub async fn offer<T>(stream: T, target: SocketAddr) -> hyper::Result<()>
-where
-    T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
+pub fn offer(stream: impl AsyncRead + AsyncWrite + Send + 'static, target: SocketAddr) -> Carrier {
+    join_connections(Stream::new(stream), target)
+}
+
+fn join_connections(stream: Stream, target: SocketAddr) -> Carrier {
     let join = move |request: Request<Incoming>| async move {
         let Ok(mut local) = TcpStream::connect(target).await else {
             return Response::builder().status(StatusCode::BAD_GATEWAY).body(Empty::<Bytes>::new());
         };
-        tokio::spawn(async move {
+        base::task::spawn_for_result(async move {
             local.set_nodelay(true).ok()?;
             let mut remote = TokioIo::new(hyper::upgrade::on(request).await.ok()?);
             tokio::io::copy_bidirectional(&mut remote, &mut local).await.ok()
         });
         Ok(Response::new(Empty::new()))
     };
-    hyper::server::conn::http2::Builder::new(TokioExecutor::new())
+    let connection = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .max_concurrent_streams(MAX_STREAMS)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .serve_connection(TokioIo::new(stream), hyper::service::service_fn(join))
-        .await
+        .serve_connection(TokioIo::new(stream), hyper::service::service_fn(join));
+    Box::pin(connection)
 }
 
 #[cfg(test)]

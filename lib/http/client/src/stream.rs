@@ -6,8 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http::{Request, Response};
+use hyper::body::Incoming;
+use hyper::client::conn::http1;
 use hyper_util::client::legacy::connect::{Connected, Connection};
+use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::{Body, Error};
 
 trait Transport: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> Transport for T {}
@@ -25,8 +33,27 @@ pub struct Stream {
 pub(crate) struct HasAnswered(pub Arc<AtomicBool>);
 
 impl Stream {
-    pub(crate) fn new(transport: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
+    pub fn new(transport: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
         Self { transport: Box::pin(transport), is_http2: false, is_forwarded: false }
+    }
+
+    /// Sends one request over HTTP/1. The connection ends with the response, or is upgraded. The request goes as it
+    /// is, so it needs a `Host` header.
+    pub fn send_once(
+        self,
+        request: Request<Body>,
+    ) -> BoxFuture<'static, std::result::Result<Response<Incoming>, Error>> {
+        Box::pin(async move {
+            let (mut sender, connection) = http1::handshake(TokioIo::new(self)).await?;
+            base::task::spawn(connection.with_upgrades().map(log_end));
+            Ok(sender.send_request(request).await?)
+        })
+    }
+}
+
+pub(crate) fn log_end(result: hyper::Result<()>) {
+    if let Err(error) = result {
+        tracing::debug!(%error, "an outgoing connection ended");
     }
 }
 

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use bytes::Bytes;
 use http::{HeaderMap, Uri};
-use http_client::Connector;
+use http_client::{Body, Connector};
 use hyper::client::conn::http2::SendRequest;
 use prost::Message;
-use tonic::body::Body;
 
 use crate::codec::Raw;
 use crate::{Code, Status};
@@ -59,7 +59,7 @@ impl Client {
     /// Starts a call with many answers. It has no time limit, and may not return before the first
     /// answer: Go's servers hold their headers back until then.
     pub async fn stream(&self, method: &str, request: &impl Message) -> Result<Stream, Status> {
-        Box::pin(self.open(method, request.encode_to_vec(), self.headers.clone())).await
+        self.open(method, request.encode_to_vec(), self.headers.clone()).await
     }
 
     /// Connects unless there is a connection. Calls do so themselves.
@@ -72,42 +72,45 @@ impl Client {
         Ok(self.sender().insert(sender).clone())
     }
 
-    async fn exchange(
-        &self,
-        method: &str,
+    fn exchange<'a>(
+        &'a self,
+        method: &'a str,
         request: Vec<u8>,
         timeout: Duration,
-    ) -> Result<Bytes, Status> {
+    ) -> BoxFuture<'a, Result<Bytes, Status>> {
         let seconds = timeout.as_secs().saturating_add(1).min(MAX_TIMEOUT_SECONDS);
         let mut headers = self.headers.clone();
         headers.insert("grpc-timeout", format!("{seconds}S").parse().expect("digits and a letter"));
-        let call = Box::pin(async {
+        let call = async move {
             let mut stream = self.open(method, request, headers).await?;
             match (stream.next().await?, stream.next().await?) {
                 (Some(answer), None) => Ok(answer),
                 _ => Err(Status::new(Code::Internal, "the response is not a single message")),
             }
-        });
+        };
         let late = |_| Status::new(Code::DeadlineExceeded, "context deadline exceeded");
-        tokio::time::timeout(timeout, call).await.map_err(late)?
+        Box::pin(async move { tokio::time::timeout(timeout, call).await.map_err(late)? })
     }
 
-    async fn open(
-        &self,
-        method: &str,
+    fn open<'a>(
+        &'a self,
+        method: &'a str,
         message: Vec<u8>,
         headers: HeaderMap,
-    ) -> Result<Stream, Status> {
-        let method = method.parse().map_err(|error| Status::new(Code::Internal, error))?;
-        let mut sender = self.connect().await.map_err(|error| Status::unavailable(&error))?;
-        let connection = tower::service_fn(move |mut request: http::Request<Body>| {
-            request.headers_mut().extend(headers.clone());
-            sender.send_request(request)
-        });
-        let mut grpc = tonic::client::Grpc::with_origin(connection, self.origin.clone())
-            .max_decoding_message_size(self.max_message_bytes);
-        let response = grpc.server_streaming(tonic::Request::new(message.into()), method, Raw);
-        Ok(Stream(response.await.map_err(Status::of)?.into_inner()))
+    ) -> BoxFuture<'a, Result<Stream, Status>> {
+        Box::pin(async move {
+            let method = method.parse().map_err(|error| Status::new(Code::Internal, error))?;
+            let mut sender = self.connect().await.map_err(|error| Status::unavailable(&error))?;
+            let connection =
+                tower::service_fn(move |mut request: http::Request<tonic::body::Body>| {
+                    request.headers_mut().extend(headers.clone());
+                    sender.send_request(request.map(Body::new))
+                });
+            let mut grpc = tonic::client::Grpc::with_origin(connection, self.origin.clone())
+                .max_decoding_message_size(self.max_message_bytes);
+            let response = grpc.server_streaming(tonic::Request::new(message.into()), method, Raw);
+            Ok(Stream(response.await.map_err(Status::of)?.into_inner()))
+        })
     }
 
     fn sender(&self) -> MutexGuard<'_, Option<SendRequest<Body>>> {
