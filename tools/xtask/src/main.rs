@@ -2,6 +2,7 @@
 
 mod layers;
 mod schema;
+mod sizes;
 
 use clap::{Parser, Subcommand};
 
@@ -18,11 +19,14 @@ enum Chore {
     Layers,
     /// Print the schema table of lib/kubernetes, generated from upstream's Go modules
     Schema(schema::Arguments),
+    /// Build the release profile, and print each crate's code size
+    Sizes(sizes::Arguments),
 }
 
 fn main() -> anyhow::Result<()> {
     match Arguments::parse().chore {
         Chore::Layers => layers::run(),
         Chore::Schema(arguments) => schema::run(&arguments),
+        Chore::Sizes(arguments) => sizes::run(&arguments),
     }
 }
