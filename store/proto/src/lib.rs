@@ -2,12 +2,19 @@
 
 #![allow(clippy::large_enum_variant)] // Generated code.
 
+#[macro_use]
+mod service;
+
+mod client;
 mod codec;
 #[cfg(test)]
 mod fingerprint;
 pub mod reflect;
+mod server;
 
+pub use client::Transport;
 pub use codec::Codec;
+pub use server::Server;
 
 /// Keys, values and events.
 pub mod mvccpb {
@@ -22,26 +29,31 @@ pub mod authpb {
 /// The services and their messages.
 pub mod etcdserverpb {
     include!("generated/etcdserverpb.rs");
+    include!("generated/etcdserverpb.services.rs");
 }
 
 /// Locks.
 pub mod v3lockpb {
     include!("generated/v3lockpb.rs");
+    include!("generated/v3lockpb.services.rs");
 }
 
 /// Elections.
 pub mod v3electionpb {
     include!("generated/v3electionpb.rs");
+    include!("generated/v3electionpb.services.rs");
 }
 
 /// gRPC health checking.
 pub mod health {
     include!("generated/grpc.health.v1.rs");
+    include!("generated/grpc.health.v1.services.rs");
 }
 
 /// The protocol between members of a cluster.
 pub mod peer {
     include!("generated/coracle.peer.rs");
+    include!("generated/coracle.peer.services.rs");
 }
 
 #[cfg(test)]

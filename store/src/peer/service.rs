@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Router;
 use futures::{Stream, StreamExt};
 use store_proto::peer as pb;
-use store_proto::peer::peer_server::{Peer, PeerServer};
+use store_proto::peer::peer_server::{self, Peer};
 use tonic::service::Routes;
 use tonic::{Extensions, Request, Response, Status, Streaming};
 
@@ -20,10 +20,10 @@ struct PeerService(PeerHandler);
 
 /// The peer protocol of `store` as routes.
 pub(crate) fn router(store: Arc<Embedded>) -> Router {
-    let service = PeerServer::new(PeerService(PeerHandler::new(&store)))
+    let server = peer_server::server(PeerService(PeerHandler::new(&store)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    Routes::new(service).into_axum_router()
+    Routes::default().into_axum_router().route_service(&server.route(), server)
 }
 
 #[tonic::async_trait]

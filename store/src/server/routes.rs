@@ -4,14 +4,12 @@
 use std::sync::Arc;
 
 use axum::Router;
-use store_proto::etcdserverpb::auth_server::AuthServer;
-use store_proto::etcdserverpb::cluster_server::ClusterServer;
-use store_proto::etcdserverpb::kv_server::KvServer;
-use store_proto::etcdserverpb::lease_server::LeaseServer;
-use store_proto::etcdserverpb::maintenance_server::MaintenanceServer;
-use store_proto::health::health_server::HealthServer;
-use store_proto::v3electionpb::election_server::ElectionServer;
-use store_proto::v3lockpb::lock_server::LockServer;
+use store_proto::etcdserverpb::{
+    auth_server, cluster_server, kv_server, lease_server, maintenance_server,
+};
+use store_proto::health::health_server;
+use store_proto::v3electionpb::election_server;
+use store_proto::v3lockpb::lock_server;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
@@ -46,35 +44,22 @@ impl ClientRoutes {
     /// open.
     pub fn new(store: Arc<Embedded>, shutdown: CancellationToken) -> Self {
         let access = Access::new(store.clone());
-        // The size limit is enforced by [`CallLayer`], with grpc-go's error text.
-        let unlimited = usize::MAX;
-        let routes = Routes::new(
-            KvServer::new(KvService(access.clone())).max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            LeaseServer::new(LeaseService(access.clone())).max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            LockServer::new(LockService(access.clone())).max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            ElectionServer::new(ElectionService(access.clone()))
-                .max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            AuthServer::new(AuthService::new(access.clone())).max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            ClusterServer::new(ClusterService(access.clone())).max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            MaintenanceServer::new(MaintenanceService(access.clone()))
-                .max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            HealthServer::new(HealthService::new(store.clone(), shutdown.clone()))
-                .max_decoding_message_size(unlimited),
-        );
+        let servers = [
+            kv_server::server(KvService(access.clone())),
+            lease_server::server(LeaseService(access.clone())),
+            lock_server::server(LockService(access.clone())),
+            election_server::server(ElectionService(access.clone())),
+            auth_server::server(AuthService::new(access.clone())),
+            cluster_server::server(ClusterService(access.clone())),
+            maintenance_server::server(MaintenanceService(access.clone())),
+            health_server::server(HealthService::new(store.clone(), shutdown.clone())),
+        ];
+        let mut routes = Routes::default().into_axum_router();
+        for server in servers {
+            // The size limit is enforced by [`CallLayer`], with grpc-go's error text.
+            let server = server.max_decoding_message_size(usize::MAX);
+            routes = routes.route_service(&server.route(), server);
+        }
         let message_bytes = access.message_bytes();
         let meters = Meters {
             calls: Arc::new(CallCounts::new(
@@ -85,7 +70,7 @@ impl ClientRoutes {
         };
         let layer = CallLayer::new(store.clone(), meters.calls.clone(), message_bytes, shutdown);
         let fast_path = FastPath::new(access.clone(), layer.clone());
-        let services = routes.into_axum_router().merge(watch::router(access.clone()));
+        let services = routes.merge(watch::router(access.clone()));
         let grpc = services.layer(layer).fallback(unknown);
         Self {
             gateway: gateway::router(Front::new(fast_path.clone(), grpc.clone()), access),
