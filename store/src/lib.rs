@@ -1,14 +1,12 @@
 //! A Raft-replicated MVCC key-value store with etcd's v3 API. Knows no Kubernetes kind.
+//!
+//! This crate is a member: Raft, its files, its maintenance and its server. The state that it replicates is in
+//! [`store_state`], and the client of other stores in [`store_client`].
 
-#[macro_use]
-mod failpoint;
-
-mod alarm;
 pub mod auth;
 mod auto_traits;
 mod bolt;
 mod clock;
-mod command;
 mod config;
 #[cfg(test)]
 mod conformance;
@@ -22,7 +20,6 @@ mod lease;
 pub mod maintenance;
 pub mod membership;
 mod meters;
-mod mvcc;
 mod open_error;
 mod peer;
 mod published;
@@ -36,13 +33,11 @@ pub mod server;
 pub mod simulation;
 pub mod snapshot;
 mod start;
-mod values;
 mod wal;
-mod watch;
-mod work;
 mod write_behind;
 
 use store_contract::types;
+use store_state::{alarm, command, mvcc, values, watch, work};
 
 pub use alarm::{Alarm, AlarmKind, Alarms};
 pub use bolt::read_bolt_bucket;
@@ -77,3 +72,5 @@ mod restart_test;
 mod scratch;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod values_test;

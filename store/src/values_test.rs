@@ -5,10 +5,10 @@ use std::path::Path;
 use base::memory::Budget;
 use bytes::Bytes;
 
-use super::testing::*;
-use super::*;
 use crate::peer::testing::until;
 use crate::scratch::in_memory;
+use crate::testing::values::*;
+use crate::values::*;
 use crate::*;
 
 const BUDGET: Budget = Budget::from_bytes(1 << 20);

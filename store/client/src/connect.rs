@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use certs::LiveClient as ClientTls;
 use futures::future::BoxFuture;
 use http::Uri;
 use store_proto::etcdserverpb as pb;
@@ -15,8 +16,7 @@ use store_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use store_proto::etcdserverpb::watch_client::WatchClient;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-use crate::config::ClientTls;
-use crate::peer::Connector;
+use crate::Connector;
 
 /// Timeout of a request. etcd responds within its own timeout of 7 s; this is for endpoints that do
 /// not respond at all.
@@ -170,17 +170,16 @@ impl Remote {
         Ok(remote)
     }
 
-    /// The connection itself.
-    #[cfg(test)]
-    pub(crate) fn channel(&self) -> Channel {
+    /// The connection itself, for calls that [`Store`](crate::Store) lacks.
+    pub fn channel(&self) -> Channel {
         self.channel.clone()
     }
 
-    pub(crate) fn kv(&self) -> KvClient<Channel> {
+    pub fn kv(&self) -> KvClient<Channel> {
         KvClient::new(self.channel.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
     }
 
-    pub(crate) fn watches(&self) -> WatchClient<Channel> {
+    pub fn watches(&self) -> WatchClient<Channel> {
         WatchClient::new(self.channel.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
     }
 
@@ -188,11 +187,11 @@ impl Remote {
         LeaseClient::new(self.channel.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
     }
 
-    pub(crate) fn cluster(&self) -> ClusterClient<Channel> {
+    pub fn cluster(&self) -> ClusterClient<Channel> {
         ClusterClient::new(self.channel.clone())
     }
 
-    pub(crate) fn maintenance(&self) -> MaintenanceClient<Channel> {
+    pub fn maintenance(&self) -> MaintenanceClient<Channel> {
         MaintenanceClient::new(self.channel.clone())
     }
 

@@ -8,18 +8,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use certs::LiveClient as ClientTls;
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
-
-use crate::config::ClientTls;
+use tonic::transport::{Channel, Endpoint};
 
 /// Timeout of connecting to one address, TLS handshake included. etcd's dial timeout of peers is
 /// 1 s and the election timeout.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The address in a peer URL.
 #[derive(Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl Address {
 }
 
 /// True if every address behind `url` refuses connections.
-pub(super) async fn refuses(url: &str) -> io::Result<bool> {
+pub async fn refuses(url: &str) -> io::Result<bool> {
     let (host, port) = match Address::parse(url)?.socket {
         Socket::Tcp { host, port } => (host, port),
         Socket::Unix(path) => {
@@ -88,7 +88,7 @@ pub(super) async fn refuses(url: &str) -> io::Result<bool> {
 /// Connects to the first URL that answers, the last one used first: to a member at any of its addresses,
 /// or to any member of another cluster.
 #[derive(Clone)]
-pub(crate) struct Connector {
+pub struct Connector {
     urls: Arc<[String]>,
     /// Index of the URL that answered last.
     preferred: Arc<AtomicUsize>,
@@ -109,6 +109,12 @@ impl Connector {
     /// Enough time to try every URL.
     pub fn timeout(&self) -> Duration {
         CONNECT_TIMEOUT * self.urls.len().max(1) as u32
+    }
+
+    /// A channel with the settings of `endpoint`, which connects when it is first used. Creating it here keeps
+    /// the HTTP/2 client out of the caller's crate.
+    pub fn into_channel(self, endpoint: &Endpoint) -> Channel {
+        endpoint.connect_with_connector_lazy(self)
     }
 
     async fn connect(self) -> io::Result<TokioIo<Box<dyn Connection>>> {
@@ -172,7 +178,7 @@ fn set_stall_timeout(_: &TcpStream, _: Duration) -> io::Result<()> {
 }
 
 /// A byte stream to a member.
-pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 

@@ -35,7 +35,7 @@ const REFUSALS: [Error; 21] = [
 ];
 
 /// The error with this status's code and text, else [`Error::Remote`].
-pub(crate) fn from_status(status: Status) -> Error {
+pub fn from_status(status: Status) -> Error {
     let same = |refusal: &&Error| {
         let expected = Status::from(Error::clone(refusal));
         expected.code() == status.code() && expected.message() == status.message()
@@ -58,7 +58,7 @@ pub(crate) fn from_status(status: Status) -> Error {
 
 /// The message of an error with those of its sources: a transport error says nothing by itself, and
 /// has the refused connection or certificate somewhere below.
-pub(crate) fn causes(status: &Status) -> String {
+pub fn causes(status: &Status) -> String {
     let message = status.message();
     match status.source().map(base::error::chain) {
         Some(causes) if causes.contains(message) => causes,

@@ -8,9 +8,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use certs::jwt::{self, Jws};
 use serde::{Deserialize, Serialize};
 
-use super::Refusal;
 use super::keys::Keys;
-use super::rights::Subject;
+use super::{Refusal, Subject};
 
 /// Signs and verifies JWTs with one method.
 #[derive(Debug)]

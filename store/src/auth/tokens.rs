@@ -15,7 +15,7 @@ use std::time::Duration;
 use rand::Rng;
 use tokio::sync::Notify;
 
-use super::change::Change;
+use super::Change;
 use crate::clock::{Clock, Instant};
 use crate::command::Command;
 use crate::reply::Reply;

@@ -35,7 +35,7 @@ use crate::raft::types::TypeConfig;
 use crate::repair;
 use crate::snapshot::SnapshotDir;
 use crate::start;
-use crate::values::Values;
+use crate::values::{DiskRoom, Values};
 use crate::{salvage, wal, work};
 
 /// Timeout of recovery when a store is opened.
@@ -105,7 +105,8 @@ impl Embedded {
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
         let values = disk.as_ref().map_or_else(Values::default, |disk| {
-            Values::open(&disk.dir.values(), config.memory_budget, disk.reserve.clone())
+            let room = disk.reserve.clone().map(|reserve| reserve as Arc<dyn DiskRoom>);
+            Values::open(&disk.dir.values(), config.memory_budget, room)
         });
         let published = Arc::new(Published::new(identity, lessor, tokens, values));
         let copies = disk.as_ref().map(|disk| repair::attach(&published, &log, &disk.snapshots));

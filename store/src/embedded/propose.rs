@@ -23,6 +23,7 @@ use futures::future::BoxFuture;
 use openraft::errors::{ClientWriteError, Fatal};
 use openraft::impls::ProgressResponder;
 use openraft::vote::RaftLeaderId;
+use store_state::failpoint;
 use tokio::time::Instant;
 
 use super::{Embedded, Leadership};

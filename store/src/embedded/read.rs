@@ -13,6 +13,7 @@ use std::time::Duration;
 use openraft::storage::RaftLogReader;
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
+use store_state::failpoint;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

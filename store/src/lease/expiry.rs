@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
+use store_state::failpoint;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 

@@ -16,7 +16,6 @@ mod full_disk;
 mod hashes;
 mod measures;
 mod proposals;
-pub(crate) mod quota;
 mod quota_check;
 mod reclaim;
 mod reserve;
@@ -26,6 +25,8 @@ mod space;
 mod stalled_disk;
 mod start;
 mod timer;
+
+use store_state::quota;
 
 pub use hashes::KvHash;
 pub use settings::*;

@@ -24,6 +24,7 @@ use tokio::sync::Notify;
 
 use crate::data_dir::DataDir;
 use crate::disk::{Disk, DiskFile, is_out_of_space};
+use crate::values::DiskRoom;
 use crate::work;
 
 /// Room in segments below which a disk is full: the reserve, and the next segment.
@@ -51,6 +52,16 @@ pub(crate) struct Reserve {
 fn is_short(was_full: bool, room: u64, segment_bytes: u64) -> bool {
     let segments = if was_full { FREE_FROM_SEGMENTS } else { FULL_BELOW_SEGMENTS };
     room < segment_bytes.saturating_mul(segments)
+}
+
+impl DiskRoom for Reserve {
+    fn is_full(&self) -> bool {
+        Reserve::is_full(self)
+    }
+
+    fn spares(&self, bytes: u64) -> bool {
+        Reserve::spares(self, bytes)
+    }
 }
 
 impl Reserve {

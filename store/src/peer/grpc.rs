@@ -13,12 +13,12 @@ use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
+use store_client::{CONNECT_TIMEOUT, Connector, refuses};
 use store_proto::peer as pb;
 use store_proto::peer::peer_client::PeerClient;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
-use super::connector::{CONNECT_TIMEOUT, Connector, refuses};
 use super::identity::CallerIdentity;
 use super::network::{Network, Peer, Responses};
 use super::versions;
@@ -69,14 +69,14 @@ impl Sockets {
 
     fn channel(&self, connector: Connector, ping_timeout: Duration) -> Channel {
         // A placeholder: the connector knows the addresses.
-        Endpoint::from_static("http://peer")
+        let endpoint = Endpoint::from_static("http://peer")
             .connect_timeout(connector.timeout())
             .http2_keep_alive_interval(self.keep_alive)
             .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .connect_with_connector_lazy(connector)
+            .initial_connection_window_size(CONNECTION_WINDOW);
+        connector.into_channel(&endpoint)
     }
 }
 

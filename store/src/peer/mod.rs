@@ -22,7 +22,6 @@ mod cluster_test;
 mod confirm;
 #[cfg(test)]
 mod conformance_test;
-mod connector;
 mod contact;
 #[cfg(test)]
 mod fast_failover_test;
@@ -51,7 +50,6 @@ mod versions;
 pub(crate) mod wire;
 
 pub(crate) use confirm::{Confirmer, Mandate};
-pub(crate) use connector::Connector;
 pub(crate) use forward::{Forwarder, Outcome};
 pub(crate) use grpc::Sockets;
 #[cfg(feature = "simulation")]

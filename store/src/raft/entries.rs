@@ -12,6 +12,7 @@ use std::io;
 use std::ops::Range;
 
 use openraft::EntryPayload;
+use store_state::failpoint;
 
 use super::types::*;
 use crate::wal::{Index, Run};

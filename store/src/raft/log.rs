@@ -15,6 +15,7 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
+use store_state::failpoint;
 use tokio::sync::{Notify, watch};
 
 use super::entries::{Found, Log};

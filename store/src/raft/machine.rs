@@ -13,6 +13,7 @@ use std::time::Duration;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
+use store_state::failpoint;
 
 use super::entries::command_bytes;
 use super::log::LogStore;

@@ -30,6 +30,7 @@ use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use prost::Message as _;
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
+use store_state::failpoint;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;

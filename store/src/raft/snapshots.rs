@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use openraft::storage::RaftSnapshotBuilder;
 use openraft::type_config::alias::SnapshotOf;
+use store_state::failpoint;
 use tokio::sync::watch;
 
 use super::types::{LogId, SnapshotMeta, TypeConfig};

@@ -19,6 +19,7 @@
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
+use store_state::failpoint;
 
 use crate::config::Cluster;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::lost::DISARMED_FOR;
 use crate::peer::testing::{TestCluster, Transport, until};
-use crate::values::testing::*;
+use crate::testing::values::*;
 use crate::*;
 
 fn directory(store: &Embedded) -> PathBuf {

@@ -3,23 +3,21 @@
 //!
 //! Compiled only with the feature `simulation`.
 
-pub(crate) mod bugs;
 mod facts;
 pub(crate) mod observe;
 mod snapshots;
 
 use std::sync::Arc;
 
-pub use self::bugs::{Bug, enable};
+pub use store_state::bugs::{Bug, enable};
+
 pub(crate) use self::facts::checksum;
 pub use self::facts::{Facts, LoggedEntry};
 pub(crate) use self::observe::STATE_INTERVAL;
 pub use self::observe::{Applied, observe};
-pub(crate) use self::snapshots::background_delay;
-pub use self::snapshots::delay_background_work;
 pub use crate::peer::{CallerIdentity, Network, Peer, PeerHandler, Responses};
 pub use crate::raft::log::UNREADABLE;
-pub use crate::work::in_line::{Pace, begin as work_in_line};
+pub use crate::work::in_line::{Pace, begin as work_in_line, delay_background_work};
 use crate::{Config, Embedded, OpenError};
 
 /// Like [`Embedded::open`], over another network.

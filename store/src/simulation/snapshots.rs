@@ -1,26 +1,8 @@
 //! Control of snapshots, so that the simulation can make two of them overlap.
 
-use std::cell::Cell;
-use std::time::Duration;
-
 use futures::future::BoxFuture;
 
 use crate::Embedded;
-
-thread_local! {
-    static DELAY: Cell<Option<Duration>> = const { Cell::new(None) };
-}
-
-/// Delays the next background work of this thread, such as the writing of a snapshot.
-pub fn delay_background_work(delay: Duration) {
-    DELAY.set(Some(delay));
-}
-
-pub(crate) async fn background_delay() {
-    if let Some(delay) = DELAY.take() {
-        tokio::time::sleep(delay).await;
-    }
-}
 
 impl Embedded {
     /// Starts a snapshot, unless one is being built or nothing is applied.

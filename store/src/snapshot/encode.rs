@@ -4,6 +4,7 @@ use std::io;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::BufMut;
+use store_state::failpoint;
 
 use super::format::*;
 use crate::mvcc::State;

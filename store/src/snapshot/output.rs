@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::path::Path;
 
+use store_state::failpoint;
+
 use super::any::SnapshotFormat;
 use super::encoding::Encoding;
 use super::format::Meta;

@@ -12,6 +12,7 @@
 use bytes::{Buf, BufMut, Bytes};
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
+use store_state::failpoint;
 
 use crate::raft::types::*;
 

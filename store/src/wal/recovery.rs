@@ -18,6 +18,8 @@
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use store_state::failpoint;
+
 use super::index::Span;
 use super::mark::{self, Found, Mark, SyncedPosition};
 use super::position::Position;

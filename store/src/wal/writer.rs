@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
 use base::metrics::Histogram;
+use store_state::failpoint;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::disposal::Disposal;

@@ -99,6 +99,6 @@ pub fn enable(bug: Bug) {
     ENABLED.set(Some(bug));
 }
 
-pub(crate) fn is_enabled(bug: Bug) -> bool {
+pub fn is_enabled(bug: Bug) -> bool {
     ENABLED.get() == Some(bug)
 }

@@ -16,7 +16,7 @@ const CLEAR_TENTHS: u128 = 9;
 
 /// Bytes that `command` may add by etcd's estimate; for a transaction those of the larger branch. 0
 /// for commands that need no space, and for cleanups: the quota never refuses them.
-pub(crate) fn cost(command: &Command) -> u64 {
+pub fn cost(command: &Command) -> u64 {
     match command {
         Command::Put(request) => cost_of_put(request),
         Command::Txn(txn) => cost_of_txn(txn),
@@ -37,7 +37,7 @@ fn cost_of_put(request: &PutRequest) -> u64 {
 }
 
 /// Like [`cost`], for a transaction.
-pub(crate) fn cost_of_txn(txn: &Txn) -> u64 {
+pub fn cost_of_txn(txn: &Txn) -> u64 {
     let branch = |ops: &[RequestOp]| -> u64 { ops.iter().map(cost_of_op).sum() };
     branch(&txn.success).max(branch(&txn.failure))
 }
@@ -53,7 +53,7 @@ fn cost_of_op(op: &RequestOp) -> u64 {
 /// Refuses a command that a raised alarm forbids, the same on every member. As in etcd, CORRUPT
 /// forbids all commands on keys and leases, and NOSPACE those that may need space. Reads are not
 /// affected.
-pub(crate) fn permit(alarms: &Alarms, command: &Command) -> Result<(), Error> {
+pub fn permit(alarms: &Alarms, command: &Command) -> Result<(), Error> {
     if alarms.is_empty() {
         return Ok(());
     }
@@ -80,19 +80,19 @@ fn touches_data(command: &Command) -> bool {
 }
 
 /// True if a command of `cost` exceeds the quota of a store that uses `used` bytes.
-pub(crate) fn exceeds(quota: Option<u64>, used: u64, cost: u64) -> bool {
+pub fn exceeds(quota: Option<u64>, used: u64, cost: u64) -> bool {
     quota.is_some_and(|quota| cost > 0 && used.saturating_add(cost) >= quota)
 }
 
 /// The usage in bytes at which the alarm clears.
-pub(crate) fn clear_below(quota: u64) -> u64 {
+pub fn clear_below(quota: u64) -> u64 {
     u64::try_from(u128::from(quota) * CLEAR_TENTHS / 10).unwrap_or(quota)
 }
 
 /// The NOSPACE alarms to clear: this member's own, once enough of its quota is free (or there is
 /// none) after it `was_full`; and, on the leader, those of removed members. An alarm that was
 /// raised by hand while there was space stays, and so does one for member 0, which names nobody.
-pub(crate) fn to_clear(
+pub fn to_clear(
     alarms: &Alarms,
     me: u64,
     quota: Option<u64>,

@@ -12,14 +12,3 @@ pub enum Reply {
     Header(Header),
     Token { header: Header, token: String },
 }
-
-/// Unwraps the kind of reply that a command has.
-macro_rules! reply {
-    ($reply:expr, $kind:path) => {
-        match $reply {
-            $kind(response) => Ok(response),
-            other => unreachable!("a command was answered by {other:?}"),
-        }
-    };
-}
-pub(crate) use reply;

@@ -5,7 +5,7 @@
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-#[cfg(any(test, feature = "simulation"))]
+#[cfg(any(test, feature = "testing"))]
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -33,10 +33,10 @@ fn run<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Runs blocking `work`.
-pub(crate) async fn blocking<T: Send + 'static>(
+pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    #[cfg(any(test, feature = "simulation"))]
+    #[cfg(any(test, feature = "testing"))]
     if let Some(takes) = in_line::pause() {
         tokio::time::sleep(takes).await;
         return Ok(work());
@@ -46,7 +46,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 }
 
 /// Like [`blocking`], for work that returns an IO error.
-pub(crate) async fn blocking_io<T: Send + 'static>(
+pub async fn blocking_io<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     blocking(work).await?
@@ -54,7 +54,7 @@ pub(crate) async fn blocking_io<T: Send + 'static>(
 
 /// Runs blocking `work` for a caller that cannot wait otherwise. Its argument is true if the runtime's other
 /// tasks go on meanwhile.
-pub(crate) fn in_place<T>(work: impl FnOnce(bool) -> T) -> T {
+pub fn in_place<T>(work: impl FnOnce(bool) -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(|| work(true)),
         Ok(_) => work(false),
@@ -64,12 +64,12 @@ pub(crate) fn in_place<T>(work: impl FnOnce(bool) -> T) -> T {
 
 /// Like [`blocking_io`], for long work that reads and writes of keys do not wait for. It gets a smaller
 /// share of busy processors.
-pub(crate) async fn in_background<T: Send + 'static>(
+pub async fn in_background<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     if is_in_line() {
-        #[cfg(feature = "simulation")]
-        crate::simulation::background_delay().await;
+        #[cfg(any(test, feature = "testing"))]
+        in_line::background_delay().await;
         return blocking_io(work).await;
     }
     // A thread of the pool could not take its priority back. It waits, so that the runtime does.
@@ -85,7 +85,7 @@ pub(crate) async fn in_background<T: Send + 'static>(
 
 /// Gives the calling thread a third of the usual weight. With less, a snapshot or a checkpoint under
 /// lasting load would hold its state for long. Only Linux has a priority for each thread.
-pub(crate) fn lower_priority() {
+pub fn lower_priority() {
     if cfg!(target_os = "linux")
         && let Err(error) = rustix::process::nice(5)
     {
@@ -94,15 +94,15 @@ pub(crate) fn lower_priority() {
 }
 
 /// Consumer of produced pieces. Fails once the receiver is gone.
-pub(crate) type TakePiece<'t> = dyn FnMut(Bytes) -> io::Result<()> + 't;
+pub type TakePiece<'t> = dyn FnMut(Bytes) -> io::Result<()> + 't;
 
 /// Runs the blocking `produce` and returns its pieces as a stream. Up to `queue` pieces wait for a
 /// slow reader. An error comes as the last piece.
-pub(crate) fn pieces(
+pub fn pieces(
     queue: usize,
     produce: impl FnOnce(&mut TakePiece<'_>) -> io::Result<()> + Send + 'static,
 ) -> mpsc::Receiver<io::Result<Bytes>> {
-    #[cfg(any(test, feature = "simulation"))]
+    #[cfg(any(test, feature = "testing"))]
     if in_line::pause().is_some() {
         return in_line::pieces(produce);
     }
@@ -123,18 +123,18 @@ pub(crate) fn pieces(
 }
 
 /// True if blocking work of this thread is done in line.
-pub(crate) fn is_in_line() -> bool {
-    #[cfg(any(test, feature = "simulation"))]
+pub fn is_in_line() -> bool {
+    #[cfg(any(test, feature = "testing"))]
     return in_line::pause().is_some();
-    #[cfg(not(any(test, feature = "simulation")))]
+    #[cfg(not(any(test, feature = "testing")))]
     false
 }
 
-#[cfg(any(test, feature = "simulation"))]
-pub(crate) mod in_line {
+#[cfg(any(test, feature = "testing"))]
+pub mod in_line {
     //! In-line execution of blocking work, for the simulation.
 
-    use std::cell::RefCell;
+    use std::cell::{Cell, RefCell};
 
     use super::*;
 
@@ -143,6 +143,7 @@ pub(crate) mod in_line {
 
     thread_local! {
         static PACE: RefCell<Option<Pace>> = const { RefCell::new(None) };
+        static DELAY: Cell<Option<Duration>> = const { Cell::new(None) };
     }
 
     /// Makes this thread run all blocking work in line, each piece after `pace`.
@@ -152,10 +153,8 @@ pub(crate) mod in_line {
 
     /// Runs all blocking work of this thread in line until dropped, so that a test whose members
     /// have files can use a paused clock.
-    #[cfg(test)]
-    pub(crate) struct InLine;
+    pub struct InLine;
 
-    #[cfg(test)]
     impl InLine {
         pub fn begin(takes: Duration) -> Self {
             begin(Box::new(move || takes));
@@ -163,14 +162,24 @@ pub(crate) mod in_line {
         }
     }
 
-    #[cfg(test)]
     impl Drop for InLine {
         fn drop(&mut self) {
             PACE.set(None);
         }
     }
 
-    pub(crate) fn pause() -> Option<Duration> {
+    /// Delays the next background work of this thread, such as the writing of a snapshot.
+    pub fn delay_background_work(delay: Duration) {
+        DELAY.set(Some(delay));
+    }
+
+    pub(super) async fn background_delay() {
+        if let Some(delay) = DELAY.take() {
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    pub fn pause() -> Option<Duration> {
         PACE.with_borrow_mut(|pace| pace.as_mut().map(|pace| pace()))
     }
 

@@ -1,7 +1,7 @@
 //! The permit: the auth revision that a proposal carries into the log.
 //!
 //! It is passed in a task-local variable and not as an argument, because the
-//! [`Store`](crate::Store) trait also serves remote stores, which have no use for it. Commands
+//! [`Store`](store_contract::Store) trait also serves remote stores, which have no use for it. Commands
 //! proposed outside any scope come from this process itself (an expired lease, for example) and
 //! need no permission.
 

@@ -102,7 +102,7 @@ impl PermissionKind {
 }
 
 impl Permission {
-    pub(crate) fn to_wire(&self) -> authpb::Permission {
+    pub fn to_wire(&self) -> authpb::Permission {
         let kind = match self.kind {
             PermissionKind::Read => Type::Read,
             PermissionKind::Write => Type::Write,
@@ -113,7 +113,7 @@ impl Permission {
     }
 
     /// An unknown type counts as `Read`, protobuf's default.
-    pub(crate) fn from_wire(permission: authpb::Permission) -> Self {
+    pub fn from_wire(permission: authpb::Permission) -> Self {
         let kind = match permission.perm_type() {
             Type::Read => PermissionKind::Read,
             Type::Write => PermissionKind::Write,

@@ -9,7 +9,7 @@ use crate::Error;
 use crate::alarm::Alarm;
 use crate::auth;
 use crate::command::{Command, LeaseCheckpoint};
-use crate::maintenance::quota;
+use crate::quota;
 use crate::reply::Reply;
 use crate::types::*;
 use crate::values::{Keeper, Values};
@@ -28,7 +28,7 @@ impl Identity {
 }
 
 /// Shortest possible lease TTL. Proposers raise what is shorter than their election timeout allows
-/// ([`crate::lease::min_ttl`]); here it must not depend on a member's settings.
+/// (`min_ttl` in `store`); here it must not depend on a member's settings.
 pub const MIN_LEASE_TTL: i64 = 1;
 
 /// Longest lease granted, in seconds, as in etcd.
@@ -85,7 +85,7 @@ impl Machine {
         Ok(Decision(path))
     }
 
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn apply(&mut self, term: u64, command: Command) -> Applied {
         let decision = self.decide(&command).expect("no value is damaged");
         let applied = self.apply_decided(term, command, &decision);

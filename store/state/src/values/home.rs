@@ -13,14 +13,21 @@ use super::file::ValueFile;
 use super::reader::Reader;
 use super::slot::{Place, Slot};
 use super::wanted::Source;
-use crate::maintenance::Reserve;
 use crate::types::*;
+
+/// The room on a member's disk, in which the log comes before the values.
+pub trait DiskRoom: std::fmt::Debug + Send + Sync {
+    fn is_full(&self) -> bool;
+
+    /// True if `bytes` can be written without taking the room that a full disk has left for the log.
+    fn spares(&self, bytes: u64) -> bool;
+}
 
 /// A member's values. Clones are handles to the same ones. The default keeps them on the heap.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
     pub(super) file: Option<Arc<ValueFile>>,
-    reserve: Option<Arc<Reserve>>,
+    reserve: Option<Arc<dyn DiskRoom>>,
     /// True if the last write failed, so that a full disk is logged once.
     is_failing: Arc<AtomicBool>,
 }
@@ -40,7 +47,7 @@ pub struct Usage {
 impl Values {
     /// Values in the file `path`, or on the heap if that cannot be opened. The values of an earlier
     /// process can be adopted until [`Values::free_the_rest`]; nothing may be kept before that.
-    pub(crate) fn open(path: &Path, budget: Budget, reserve: Option<Arc<Reserve>>) -> Self {
+    pub fn open(path: &Path, budget: Budget, reserve: Option<Arc<dyn DiskRoom>>) -> Self {
         let share = budget.share(Share::Values) as u64;
         let opened = std::fs::create_dir_all(base::file::parent(path))
             .and_then(|()| ValueFile::open(path, share))
@@ -51,7 +58,7 @@ impl Values {
     }
 
     /// The values of an earlier process in the file `path`, to adopt and read. The file never changes.
-    pub(crate) fn read_only(path: &Path) -> io::Result<Self> {
+    pub fn read_only(path: &Path) -> io::Result<Self> {
         let share = Budget::default().share(Share::Values) as u64;
         let file = ValueFile::over(std::fs::File::open(path)?, path, share)?;
         Ok(Self { file: Some(file), ..Self::default() })

@@ -23,14 +23,9 @@ mod upkeep;
 mod wanted;
 
 pub use damage::Copies;
-pub use home::{Usage, Values};
+pub use home::{DiskRoom, Usage, Values};
 pub use keeper::Keeper;
 pub use reader::Reader;
 pub use slot::{Place, is_lost, place_of};
 pub use sums::{Digest, append_to_checksum};
 pub use wanted::{Source, Wanted, copies_of};
-
-#[cfg(test)]
-pub(crate) mod testing;
-#[cfg(test)]
-mod values_test;

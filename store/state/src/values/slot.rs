@@ -20,7 +20,7 @@ pub struct Place {
 }
 
 impl Place {
-    pub(super) fn end(self) -> u64 {
+    pub fn end(self) -> u64 {
         self.offset.saturating_add(self.length.into())
     }
 

@@ -13,7 +13,7 @@ use crate::types::Value;
 pub struct Digest(pub u64);
 
 impl Digest {
-    pub(super) fn of(bytes: &[u8]) -> Self {
+    pub fn of(bytes: &[u8]) -> Self {
         Self((bytes.len() as u64) << 32 | u64::from(crc32c(bytes)))
     }
 
