@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use base::metrics::Histogram;
+use base::task::BoxFuture;
 use openraft::Raft;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -115,47 +116,56 @@ impl Embedded {
     }
 
     /// As [`Embedded::snapshot`], in either format.
-    pub async fn snapshot_as(&self, format: SnapshotFormat) -> Result<SnapshotReader, Error> {
-        self.linearize().await?;
-        let captured = self
-            .raft
-            .with_state_machine(|machine| {
-                let captured = machine.capture();
-                Box::pin(async move { captured })
-            })
-            .await;
-        let (meta, state) = captured.map_err(|fatal| self.fail(fatal.to_string()))?;
-        let failed = |error: std::io::Error| Error::Fatal { reason: error.to_string() };
-        snapshot::stream(format, meta, state).await.map_err(failed)
+    pub fn snapshot_as(
+        &self,
+        format: SnapshotFormat,
+    ) -> BoxFuture<'_, Result<SnapshotReader, Error>> {
+        Box::pin(async move {
+            self.linearize().await?;
+            let captured = self
+                .raft
+                .with_state_machine(|machine| {
+                    let captured = machine.capture();
+                    Box::pin(async move { captured })
+                })
+                .await;
+            let (meta, state) = captured.map_err(|fatal| self.fail(fatal.to_string()))?;
+            let failed = |error: std::io::Error| Error::Fatal { reason: error.to_string() };
+            snapshot::stream(format, meta, state).await.map_err(failed)
+        })
     }
 
     /// Shuts down in order: refuses new requests, hands leadership over, stops Raft, ends watches.
     /// Can be called again.
-    pub async fn shutdown(&self) {
-        if !self.stop.is_cancelled() {
-            self.transfer_leadership().await;
-        }
-        self.stop.cancel();
-        self.tasks.wait().await;
-        if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "raft core ended abnormally");
-        }
-        self.published.hub.close();
-        if let Some(disk) = &self.disk {
-            disk.wal.stop().await;
-            if let Some(write_behind) = disk.write_behind.get() {
-                write_behind.stop().await;
+    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if !self.stop.is_cancelled() {
+                self.transfer_leadership().await;
             }
-            disk.dir.release();
-        }
+            self.stop.cancel();
+            self.tasks.wait().await;
+            if let Err(error) = self.raft.shutdown().await {
+                tracing::warn!(%error, "raft core ended abnormally");
+            }
+            self.published.hub.close();
+            if let Some(disk) = &self.disk {
+                disk.wal.stop().await;
+                if let Some(write_behind) = disk.write_behind.get() {
+                    write_behind.stop().await;
+                }
+                disk.dir.release();
+            }
+        })
     }
 
     /// Like [`Embedded::shutdown`], for a member whose directory is about to be removed: sled is not updated.
-    pub async fn discard(&self) {
-        if let Some(mailbox) = self.published.mailbox.get() {
-            mailbox.abandon();
-        }
-        self.shutdown().await;
+    pub fn discard(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(mailbox) = self.published.mailbox.get() {
+                mailbox.abandon();
+            }
+            self.shutdown().await;
+        })
     }
 
     /// Stops the member as a crash would: nothing is handed over or finished. Only its threads are

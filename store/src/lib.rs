@@ -33,6 +33,7 @@ pub mod server;
 pub mod simulation;
 pub mod snapshot;
 mod start;
+mod tracked;
 mod wal;
 mod write_behind;
 

@@ -49,7 +49,7 @@ pub(super) async fn open(remote: &Remote, request: WatchRequest) -> Result<Watch
     });
     // The task holds a handle too, so that the request side stays open as long as the watch.
     let open = progress.clone();
-    tokio::spawn(async move {
+    base::task::spawn(async move {
         tokio::select! {
             () = relay(answers, &sender, &seen) => {}
             () = sender.closed() => {}

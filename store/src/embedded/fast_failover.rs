@@ -30,6 +30,7 @@ use super::Embedded;
 use crate::maintenance;
 use crate::raft::tuning::shortest_election_timeout;
 use crate::raft::types::Vote;
+use crate::tracked::{spawn_tracked, spawn_until};
 
 /// Attempts to connect, and the pause between them: an ending process may close its connections
 /// shortly before its port.
@@ -87,7 +88,7 @@ impl Embedded {
                 tokio::time::sleep(patience).await;
             }
         };
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(watching));
+        spawn_until(&self.tasks, &self.stop, watching);
     }
 
     /// Starts the task that detects the end of the leader's process.
@@ -95,7 +96,7 @@ impl Embedded {
         let mut stream_ends = self.contact.stream_ends();
         let store = Arc::downgrade(self);
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             loop {
                 tokio::select! {
                     () = stop.cancelled() => return,

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::Embedded;
 use crate::raft::tuning::{leader_lease, longest_election_timeout};
 use crate::raft::types::{StoredMembership, TypeConfig};
+use crate::tracked::spawn_tracked;
 
 /// Leader checks per election timeout, in a cluster of several members.
 const CHECKS_PER_ELECTION_TIMEOUT: u32 = 4;
@@ -156,7 +157,7 @@ impl Embedded {
         let mut all = self.raft.metrics();
         let store = Arc::downgrade(self);
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             loop {
                 let is_behind = lags(&all.borrow_watched(), &changes.borrow_watched());
                 let Some((alone, soon, pause)) = store.upgrade().map(|store| {

@@ -44,7 +44,7 @@ impl Embedded {
         let (answer, ttl) = oneshot::channel();
         if self.rounds.renewers.push(Renewer { id, answer }) {
             let store = self.this.upgrade()?;
-            tokio::spawn(store.answer_renewers());
+            base::task::spawn(store.answer_renewers());
         }
         ttl.await.unwrap_or(None)
     }

@@ -127,7 +127,7 @@ impl Embedded {
         let (answer, index) = oneshot::channel();
         if self.rounds.readers.push(Reader { for_another, answer }) {
             let store = self.this.upgrade().ok_or(Error::Stopped)?;
-            tokio::spawn(store.answer_rounds());
+            base::task::spawn(store.answer_rounds());
         }
         index.await.unwrap_or(Err(Error::Stopped))
     }

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use super::Embedded;
 use crate::peer::REMOVED;
 use crate::raft::types::{MemberNode, StoredMembership};
+use crate::tracked::spawn_tracked;
 
 /// Limit in bytes on log entries that are kept behind a snapshot.
 const KEPT_BYTES: usize = 16 << 20;
@@ -48,7 +49,7 @@ impl Embedded {
     ) {
         let raft = self.raft.clone();
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = tokio::time::sleep(delay) => {}
@@ -70,7 +71,7 @@ impl Embedded {
         let published = Arc::clone(&self.published);
         let stop = self.stop.clone();
         let mut taken = self.raft.watch_snapshot_progress();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             let mut keeps_entries = false;
             loop {
                 let step = tokio::select! {
@@ -118,7 +119,7 @@ impl Embedded {
         // These end with the core, and unlike all metrics do not wake this task for each request.
         let mut changes = self.raft.server_metrics();
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             loop {
                 tokio::select! {
                     () = stop.cancelled() => return,
@@ -137,7 +138,7 @@ impl Embedded {
         let store = Arc::downgrade(self);
         let mut removed = self.links.removed();
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             tokio::select! {
                 () = stop.cancelled() => return,
                 removed = removed.wait_for(|removed| *removed) => if removed.is_err() { return },
@@ -187,7 +188,7 @@ impl Embedded {
     pub(super) fn start_publishing(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
+        spawn_tracked(&self.tasks, async move {
             loop {
                 let Some(store) = store.upgrade() else { return };
                 let publishing = async {

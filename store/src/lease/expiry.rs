@@ -12,6 +12,7 @@ use super::lessor::Due;
 use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
+use crate::tracked::spawn_tracked;
 
 /// Starts the tasks. When it returns, a member that leads already tracks deadlines.
 pub(crate) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
@@ -49,7 +50,7 @@ fn follow_leadership(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancella
         }
     };
     update(&mut metrics);
-    tasks.spawn(async move {
+    spawn_tracked(tasks, async move {
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
@@ -66,7 +67,7 @@ fn process_due(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationTo
         return;
     };
     let stop = stop.clone();
-    tasks.spawn(async move {
+    spawn_tracked(tasks, async move {
         loop {
             let due = tokio::select! {
                 () = stop.cancelled() => return,

@@ -1,5 +1,7 @@
 //! Listing, raising and disarming of alarms, for `Maintenance.Alarm`.
 
+use base::task::BoxFuture;
+
 use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::Command;
@@ -9,12 +11,17 @@ use crate::types::Header;
 
 impl Embedded {
     /// The raised alarms, of one kind or of all.
-    pub async fn alarms(&self, kind: Option<AlarmKind>) -> Result<(Header, Vec<Alarm>), Error> {
-        self.linearize().await?;
-        let state = self.published.state.load_full();
-        let asked = |alarm: &Alarm| kind.is_none_or(|kind| alarm.kind == kind);
-        let alarms = state.side.alarms.iter().filter(asked).collect();
-        Ok((self.published.header(state.revision), alarms))
+    pub fn alarms(
+        &self,
+        kind: Option<AlarmKind>,
+    ) -> BoxFuture<'_, Result<(Header, Vec<Alarm>), Error>> {
+        Box::pin(async move {
+            self.linearize().await?;
+            let state = self.published.state.load_full();
+            let asked = |alarm: &Alarm| kind.is_none_or(|kind| alarm.kind == kind);
+            let alarms = state.side.alarms.iter().filter(asked).collect();
+            Ok((self.published.header(state.revision), alarms))
+        })
     }
 
     /// Raises an alarm for a member, or for the whole cluster (member 0). As in etcd, the answer

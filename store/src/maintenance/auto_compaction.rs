@@ -9,6 +9,7 @@ use super::compactor::Compactor;
 use crate::Error;
 use crate::Store;
 use crate::embedded::Embedded;
+use crate::tracked::spawn_tracked;
 
 /// Starts the task, unless auto-compaction is off.
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
@@ -19,7 +20,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     };
     let store = Arc::downgrade(store);
     let stop = stop.clone();
-    tasks.spawn(async move {
+    spawn_tracked(tasks, async move {
         loop {
             {
                 let Some(store) = store.upgrade() else { return };

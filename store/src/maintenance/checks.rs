@@ -16,6 +16,7 @@ use super::timer::sleep;
 use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::embedded::Embedded;
+use crate::tracked::spawn_until;
 
 /// Source of the other members' hashes.
 #[async_trait]
@@ -86,7 +87,7 @@ fn repeat(
     let clock = Arc::clone(&store.config.clock);
     let mut server = store.raft.server_metrics();
     let store = Arc::downgrade(store);
-    tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
+    spawn_until(tasks, stop, async move {
         loop {
             while server.borrow_watched().membership_config.nodes().count() < 2 {
                 if server.changed().await.is_err() {
@@ -104,7 +105,7 @@ fn repeat(
                 Err(error) => tracing::warn!(%error, "members are not compared yet"),
             }
         }
-    }));
+    });
 }
 
 impl Embedded {

@@ -9,11 +9,12 @@ use tokio_util::task::TaskTracker;
 
 use crate::Error;
 use crate::embedded::Embedded;
+use crate::tracked::spawn_until;
 
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
     let mut wanted = store.log.replacement.wanted.subscribe();
     let store = Arc::downgrade(store);
-    tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
+    spawn_until(tasks, stop, async move {
         // Replication asks again for as long as it waits.
         while wanted.changed().await.is_ok()
             && let Some(store) = store.upgrade()
@@ -29,7 +30,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
             }
             wanted.mark_unchanged();
         }
-    }));
+    });
 }
 
 impl Embedded {

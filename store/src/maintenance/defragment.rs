@@ -12,6 +12,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use openraft::RaftMetrics;
 use tokio::time::Instant;
 
@@ -44,14 +45,16 @@ impl Embedded {
     /// returns, no file of this member holds a value that was compacted away before the call.
     /// Requests are served meanwhile. Times out if entries in the log cannot be committed, or a snapshot
     /// from the leader takes long to arrive.
-    pub async fn defragment(&self) -> Result<(), Error> {
-        self.check_running()?;
-        let stopping = self.stopping();
-        tokio::select! {
-            biased;
-            () = stopping.cancelled() => Err(Error::Stopped),
-            outcome = self.drop_compacted() => outcome,
-        }
+    pub fn defragment(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.check_running()?;
+            let stopping = self.stopping();
+            tokio::select! {
+                biased;
+                () = stopping.cancelled() => Err(Error::Stopped),
+                outcome = self.drop_compacted() => outcome,
+            }
+        })
     }
 
     async fn drop_compacted(&self) -> Result<(), Error> {

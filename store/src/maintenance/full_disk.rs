@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::embedded::Embedded;
+use crate::tracked::spawn_tracked;
 use crate::work;
 
 /// Least time between two measurements. What is written faster meets the reserve.
@@ -19,7 +20,7 @@ const FULL_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
     let Some(reserve) = store.published.space.reserve().cloned() else { return };
     let (published, raft, stop) = (Arc::clone(&store.published), store.raft.clone(), stop.clone());
-    tasks.spawn(async move {
+    spawn_tracked(tasks, async move {
         // The compact revision of the last snapshot that was taken for space.
         let mut snapshot_at = None;
         loop {

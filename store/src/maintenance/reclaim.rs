@@ -19,6 +19,7 @@ use super::quota;
 use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
+use crate::tracked::spawn_tracked;
 use crate::wal::SMALL_SEGMENT_BYTES;
 
 /// Revisions freed in one step: a fraction of a millisecond.
@@ -34,7 +35,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     let weak = Arc::downgrade(store);
     let stop = stop.clone();
     store.note_snapshot();
-    tasks.spawn(async move {
+    spawn_tracked(tasks, async move {
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,

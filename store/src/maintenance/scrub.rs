@@ -20,6 +20,7 @@ use super::timer::sleep;
 use crate::command::Command;
 use crate::embedded::{Embedded, OnDisk};
 use crate::snapshot::{self, SnapshotError};
+use crate::tracked::spawn_until;
 use crate::wal::Verifier;
 use crate::{data_dir, work};
 
@@ -44,7 +45,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     let replacement = Arc::clone(&store.log.replacement);
     let interval = store.config.maintenance.scrub_interval;
     let store = Arc::downgrade(store);
-    tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
+    spawn_until(tasks, stop, async move {
         let mut wait = interval.min(FIRST_PASS_AFTER);
         while store.strong_count() > 0 {
             let was_damaged = tokio::select! {
@@ -57,7 +58,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
             sleep(&*clock, MIN_REST).await;
             wait = interval.saturating_sub(MIN_REST);
         }
-    }));
+    });
 }
 
 /// Runs passes until one finds the snapshot and the log whole, or the member stops.

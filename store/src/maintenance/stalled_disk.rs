@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::embedded::Embedded;
+use crate::tracked::spawn_tracked;
 
 /// Checks within the time that a write may take.
 const CHECKS: u32 = 4;
@@ -77,7 +78,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     let mut changes = store.raft.server_metrics();
     let store = Arc::downgrade(store);
     let stop = stop.clone();
-    tasks.spawn(async move {
+    spawn_tracked(tasks, async move {
         let mut elections_paused = false;
         loop {
             let Some(alone) = store.upgrade().map(|store| store.has_no_other_voter()) else {

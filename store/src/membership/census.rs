@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use futures::future::join_all;
 use tokio::net::TcpStream;
 
@@ -28,23 +29,29 @@ pub struct Census {
 
 impl Census {
     /// Asks at `urls`, and then the members that the answers name. `known` is the caller's own list.
-    pub async fn take(known: Vec<Member>, mut urls: BTreeSet<String>, tls: ClientTls) -> Self {
-        let network = Sockets { tls: Some(tls), keep_alive: TIMEOUT };
-        let mut census = Self { views: vec![known], reached: BTreeSet::new() };
-        let mut asked = BTreeSet::new();
-        for _ in 0..ROUNDS {
-            let due: Vec<String> = urls.difference(&asked).cloned().collect();
-            let answers = join_all(due.iter().map(|url| visit(&network, url))).await;
-            for (url, view) in due.into_iter().zip(answers) {
-                if let Some(view) = view {
-                    urls.extend(view.iter().flat_map(|member| member.peer_urls.clone()));
-                    census.reached.insert(url.clone());
-                    census.views.push(view);
+    pub fn take(
+        known: Vec<Member>,
+        mut urls: BTreeSet<String>,
+        tls: ClientTls,
+    ) -> BoxFuture<'static, Self> {
+        Box::pin(async move {
+            let network = Sockets { tls: Some(tls), keep_alive: TIMEOUT };
+            let mut census = Self { views: vec![known], reached: BTreeSet::new() };
+            let mut asked = BTreeSet::new();
+            for _ in 0..ROUNDS {
+                let due: Vec<String> = urls.difference(&asked).cloned().collect();
+                let answers = join_all(due.iter().map(|url| visit(&network, url))).await;
+                for (url, view) in due.into_iter().zip(answers) {
+                    if let Some(view) = view {
+                        urls.extend(view.iter().flat_map(|member| member.peer_urls.clone()));
+                        census.reached.insert(url.clone());
+                        census.views.push(view);
+                    }
+                    asked.insert(url);
                 }
-                asked.insert(url);
             }
-        }
-        census
+            census
+        })
     }
 
     /// The first member list that is known; empty if there is none.

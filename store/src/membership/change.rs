@@ -155,7 +155,7 @@ impl Embedded {
     /// Notifies a member of its removal. If it is down, it learns it when it starts again and asks
     /// for votes.
     fn tell_removed(&self, link: crate::peer::Link, index: u64) {
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             for _ in 0..REMOVAL_NOTICES {
                 let question = Question::Removed(pb::Removed { index });
                 let asking = link.peer.ask(link.caller, crate::peer::wire::question(question));
@@ -183,7 +183,7 @@ impl Embedded {
         if self.promoting.swap(true, Ordering::SeqCst) {
             return;
         }
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let change = pb::ChangeMembers { change: Some(Change::Promote(id)) };
             match store.change_members_here(change).await {
                 Ok(_) => tracing::info!(member = format_args!("{id:x}"), "a member has joined"),

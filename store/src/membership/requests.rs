@@ -3,6 +3,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use base::task::BoxFuture;
 use store_proto::peer as pb;
 use store_proto::peer::change_members::Change;
 use store_proto::peer::question::Question;
@@ -98,41 +99,45 @@ impl Embedded {
 
     /// The member list; `linearizable` waits until this member has applied every change
     /// acknowledged before.
-    pub async fn member_list(&self, linearizable: bool) -> Result<Vec<Member>, Error> {
-        self.check_running()?;
-        if linearizable {
-            self.linearize().await?;
-        }
-        Ok(self.known_members())
+    pub fn member_list(&self, linearizable: bool) -> BoxFuture<'_, Result<Vec<Member>, Error>> {
+        Box::pin(async move {
+            self.check_running()?;
+            if linearizable {
+                self.linearize().await?;
+            }
+            Ok(self.known_members())
+        })
     }
 
     /// Transfers leadership to another voter. Only the leader accepts this, as in etcd.
-    pub async fn move_leader(&self, to: u64) -> Result<(), Error> {
-        self.check_running()?;
-        if !self.is_leader() {
-            return Err(Refusal::NotLeader.into());
-        }
-        let members = self.known_members();
-        if !members.iter().any(|member| member.id == to && !member.is_learner) {
-            return Err(Refusal::BadTransferee.into());
-        }
-        let mut leadership = self.leadership();
-        let trigger = async {
-            // Repeated, because a transfer to a lagging member has no effect.
-            loop {
-                if self.is_leader() && self.raft.trigger().transfer_leader(to).await.is_err() {
-                    return;
+    pub fn move_leader(&self, to: u64) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.check_running()?;
+            if !self.is_leader() {
+                return Err(Refusal::NotLeader.into());
+            }
+            let members = self.known_members();
+            if !members.iter().any(|member| member.id == to && !member.is_learner) {
+                return Err(Refusal::BadTransferee.into());
+            }
+            let mut leadership = self.leadership();
+            let trigger = async {
+                // Repeated, because a transfer to a lagging member has no effect.
+                loop {
+                    if self.is_leader() && self.raft.trigger().transfer_leader(to).await.is_err() {
+                        return;
+                    }
+                    tokio::time::sleep(self.config.cluster.election_timeout).await;
                 }
-                tokio::time::sleep(self.config.cluster.election_timeout).await;
+            };
+            tokio::select! {
+                led = leadership.wait_for(|now| now.leader == Some(to)) => {
+                    led.map(drop).map_err(|_| Error::Stopped)
+                }
+                () = trigger => Err(Error::Stopped),
+                () = tokio::time::sleep(self.request_timeout()) => Err(Refusal::TransferTimedOut.into()),
             }
-        };
-        tokio::select! {
-            led = leadership.wait_for(|now| now.leader == Some(to)) => {
-                led.map(drop).map_err(|_| Error::Stopped)
-            }
-            () = trigger => Err(Error::Stopped),
-            () = tokio::time::sleep(self.request_timeout()) => Err(Refusal::TransferTimedOut.into()),
-        }
+        })
     }
 
     /// Publishes this member's name and client URLs, unless the cluster knows them.
@@ -148,27 +153,29 @@ impl Embedded {
     }
 
     /// Has the leader make a change. Returns the member list once this member has applied it.
-    async fn change_members(&self, change: Change) -> Result<Vec<Member>, Error> {
-        self.check_running()?;
-        let (start, stopping) = (Instant::now(), self.stopping());
-        let me = self.published.identity.member_id;
-        let changing = async {
-            let leaves = change == Change::Remove(me);
-            let index = self.change_members_somewhere(change).await?;
-            if leaves {
-                // A removed member never receives the entry of its own removal.
-                let others = self.known_members().into_iter().filter(|member| member.id != me);
-                return Ok(others.collect());
+    fn change_members(&self, change: Change) -> BoxFuture<'_, Result<Vec<Member>, Error>> {
+        Box::pin(async move {
+            self.check_running()?;
+            let (start, stopping) = (Instant::now(), self.stopping());
+            let me = self.published.identity.member_id;
+            let changing = async {
+                let leaves = change == Change::Remove(me);
+                let index = self.change_members_somewhere(change).await?;
+                if leaves {
+                    // A removed member never receives the entry of its own removal.
+                    let others = self.known_members().into_iter().filter(|member| member.id != me);
+                    return Ok(others.collect());
+                }
+                self.published.applied(index).await;
+                Ok(self.known_members())
+            };
+            tokio::select! {
+                outcome = tokio::time::timeout_at(start + self.request_timeout(), changing) => {
+                    outcome.unwrap_or_else(|_| Err(self.timed_out(start)))
+                }
+                () = stopping.cancelled() => Err(Error::Stopped),
             }
-            self.published.applied(index).await;
-            Ok(self.known_members())
-        };
-        tokio::select! {
-            outcome = tokio::time::timeout_at(start + self.request_timeout(), changing) => {
-                outcome.unwrap_or_else(|_| Err(self.timed_out(start)))
-            }
-            () = stopping.cancelled() => Err(Error::Stopped),
-        }
+        })
     }
 
     async fn change_members_somewhere(&self, change: Change) -> Result<u64, Error> {

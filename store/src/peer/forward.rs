@@ -101,7 +101,7 @@ impl LeaderQueue {
         if queue.under_way < MAX_IN_FLIGHT {
             queue.under_way += 1;
             drop(queue);
-            tokio::spawn(self.send_batches());
+            base::task::spawn(self.send_batches());
         }
     }
 

@@ -122,7 +122,7 @@ impl PeerHandler {
             .filter(|file| reserve.is_none_or(|reserve| reserve.fits_snapshot(file.bytes())));
         let (raft, vote) = (store.raft.clone(), received.vote);
         // The installation goes on if the caller leaves.
-        let installing = tokio::spawn(async move {
+        let installing = base::task::spawn_for_result(async move {
             let installed = raft.install_full_snapshot(vote, snapshot).await;
             drop(under_way);
             // Removing a large file takes long. Work that cannot run is dropped here.

@@ -10,6 +10,7 @@ pub mod log;
 pub mod machine;
 pub mod network;
 mod overlap;
+mod runtime;
 mod snapshot_policy;
 pub mod snapshots;
 pub mod tuning;

@@ -77,6 +77,7 @@ openraft::declare_raft_types!(
         Node = MemberNode,
         Term = u64,
         LeaderId = leader_id_std::LeaderId<u64, u64>,
+        AsyncRuntime = super::runtime::Runtime,
 );
 
 pub type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;

@@ -14,6 +14,7 @@ use tokio_util::task::TaskTracker;
 use super::lost::{self, Reminder};
 use crate::embedded::Embedded;
 use crate::peer::wire::expect_answer;
+use crate::tracked::spawn_until;
 use crate::values::{Copies, Digest, Source, Wanted, copies_of};
 use crate::work;
 
@@ -62,7 +63,7 @@ pub(crate) fn start(
             };
         }
     };
-    tasks.spawn(stop.clone().run_until_cancelled_owned(serving));
+    spawn_until(tasks, stop, serving);
 }
 
 /// Returns when every damaged value is repaired or given up, and a loss has raised the alarm.

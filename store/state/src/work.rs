@@ -3,6 +3,7 @@
 //! A simulated cluster runs in one thread and must be deterministic. There, blocking work runs in
 //! the calling task, after a pause that stands for its duration.
 
+use std::any::Any;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 #[cfg(any(test, feature = "testing"))]
@@ -13,14 +14,24 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
+/// Work of any type, so that the task, the channel and the thread that carry it are compiled once.
+type Work = Box<dyn FnOnce() -> Outcome + Send>;
+type Outcome = Box<dyn Any + Send>;
+
+fn erase<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Work {
+    Box::new(move || Box::new(work()))
+}
+
+fn restore<T: 'static>(outcome: Outcome) -> T {
+    *outcome.downcast().expect("an outcome has the type that its work returns")
+}
+
 /// Starts `work` on a thread of the pool. Fails with [`io::ErrorKind::WouldBlock`] if there is none and
 /// none can be created, which tokio reports only by a panic.
-fn spawn<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> io::Result<JoinHandle<Option<T>>> {
+fn spawn(work: Work) -> io::Result<JoinHandle<Option<Outcome>>> {
     // tokio keeps the task queued after that panic, and work that has failed must not run later.
-    let (hand_over, handed) = std::sync::mpsc::sync_channel(1);
-    let task = move || handed.recv().ok().map(run);
+    let (hand_over, handed) = std::sync::mpsc::sync_channel::<Work>(1);
+    let task = move || handed.recv().ok().map(|work| work());
     let handle = catch_unwind(AssertUnwindSafe(|| tokio::task::spawn_blocking(task)))
         .map_err(|_| io::Error::new(io::ErrorKind::WouldBlock, "cannot create a thread"))?;
     // If the runtime has dropped the task, the handle says so.
@@ -28,14 +39,14 @@ fn spawn<T: Send + 'static>(
     Ok(handle)
 }
 
-fn run<T>(work: impl FnOnce() -> T) -> T {
-    work()
-}
-
 /// Runs blocking `work`.
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
+    run(erase(work)).await.map(restore)
+}
+
+async fn run(work: Work) -> io::Result<Outcome> {
     #[cfg(any(test, feature = "testing"))]
     if let Some(takes) = in_line::pause() {
         tokio::time::sleep(takes).await;
@@ -73,14 +84,16 @@ pub async fn in_background<T: Send + 'static>(
         return blocking_io(work).await;
     }
     // A thread of the pool could not take its priority back. It waits, so that the runtime does.
-    blocking_io(|| {
-        let thread = std::thread::Builder::new().name("store-snapshot".into()).spawn(|| {
-            lower_priority();
-            work()
-        })?;
-        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
-    .await
+    let work = erase(work);
+    blocking_io(|| restore(run_with_lower_priority(work)?)).await
+}
+
+fn run_with_lower_priority(work: Work) -> io::Result<Outcome> {
+    let thread = std::thread::Builder::new().name("store-snapshot".into()).spawn(|| {
+        lower_priority();
+        work()
+    })?;
+    Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
 }
 
 /// Gives the calling thread a third of the usual weight. With less, a snapshot or a checkpoint under
@@ -108,14 +121,14 @@ pub fn pieces(
     }
     let (sender, pieces) = mpsc::channel(queue);
     let failed = sender.clone();
-    let started = spawn(move || {
+    let started = spawn(erase(move || {
         let gone = |_| io::Error::new(io::ErrorKind::BrokenPipe, "the reader is gone");
         let outcome = produce(&mut |piece| sender.blocking_send(Ok(piece)).map_err(gone));
         if let Err(error) = outcome {
             // The receiver may be gone.
             let _ = sender.blocking_send(Err(error));
         }
-    });
+    }));
     if let Err(error) = started {
         failed.try_send(Err(error)).expect("the channel is open and empty");
     }

@@ -111,7 +111,7 @@ impl HeldLease {
         let granted = within(timeout, session.lease().lease_grant(request)).await?;
         let (expired, lost) = watch::channel(false);
         let mut keep_alive = KeepAlive::new(session.clone(), granted.id);
-        let renewal = tokio::spawn(async move {
+        let renewal = base::task::spawn(async move {
             while let Ok(pb::LeaseKeepAliveResponse { ttl: 1.., .. }) = keep_alive.renew().await {
                 sleep(interval(granted.ttl)).await;
             }

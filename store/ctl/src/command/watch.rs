@@ -207,7 +207,7 @@ async fn interactive(run: &Context, environment: &Environment) -> anyhow::Result
                 let (requests, progress) = progress_requests();
                 open.push(requests);
                 let failed = failed.clone();
-                tokio::spawn(async move {
+                base::task::spawn(async move {
                     if let Err(error) = follower.follow(options, progress).await {
                         // The receiver is dropped only when the program ends.
                         let _ = failed.send(error).await;

@@ -40,7 +40,7 @@ impl LeaderMonitor {
     pub(super) fn lost(&self) -> WaitForCancellationFutureOwned {
         self.watching.get_or_init(|| {
             let timeout = ELECTION_TIMEOUTS * self.store.config.cluster.election_timeout;
-            tokio::spawn(watch(Arc::downgrade(&self.store), Arc::clone(&self.lost), timeout));
+            base::task::spawn(watch(Arc::downgrade(&self.store), Arc::clone(&self.lost), timeout));
         });
         token(&self.lost).clone().cancelled_owned()
     }

@@ -68,7 +68,7 @@ impl Election for ElectionService {
         let (caller, request) = Caller::of(request);
         let access = self.0.clone();
         let (answers, stream) = mpsc::channel(ANSWERS_IN_FLIGHT);
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let gone = answers.clone();
             let observer = Observer { access, caller, prefix: prefix_of(&request.name), answers };
             tokio::select! {
@@ -174,7 +174,7 @@ impl Drop for Candidate<'_> {
         let Some(claim) = self.claim.take() else { return };
         let (access, caller) = (self.access.clone(), std::mem::take(&mut self.caller));
         // Detached: one request, bounded by the store's own timeout.
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             if let Err(refusal) = claim.resign(Session { access: &access, caller: &caller }).await {
                 tracing::debug!(%refusal, "a candidate's key stays until its lease ends");
             }

@@ -92,7 +92,7 @@ impl Drop for QueuedKey<'_> {
         let Some(key) = self.key.take() else { return };
         let (access, caller) = (self.access.clone(), std::mem::take(&mut self.caller));
         // Detached: one request, bounded by the store's own timeout.
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let delete = DeleteRangeRequest { range: KeyRange::single(key), prev_kv: false };
             if let Err(refusal) = access.delete_range(&caller, delete).await {
                 tracing::debug!(%refusal, "a cancelled waiter's key stays until its lease expires");

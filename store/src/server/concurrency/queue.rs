@@ -56,7 +56,7 @@ impl Session<'_> {
         let cleanup =
             Cleanup { access: self.access.clone(), caller: self.caller.clone(), key: key.clone() };
         let (access, caller, place) = (self.access.clone(), self.caller.clone(), cleanup.clone());
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let answer = access.txn(&caller, txn).await;
             if let Err(Ok(taken)) = sender.send(answer) {
                 place.cleanup(&taken).await;
@@ -156,7 +156,7 @@ impl Drop for PendingEnqueue {
         answer.close();
         if let Ok(Ok(taken)) = answer.try_recv() {
             let cleanup = self.cleanup.clone();
-            tokio::spawn(async move { cleanup.cleanup(&taken).await });
+            base::task::spawn(async move { cleanup.cleanup(&taken).await });
         }
     }
 }

@@ -132,7 +132,7 @@ impl Hub {
         sender: mpsc::Sender<WatchItem>,
     ) {
         let hub = Weak::clone(&self.me);
-        tokio::spawn(CatchUp { hub, id, range, next, sender }.run());
+        base::task::spawn(CatchUp { hub, id, range, next, sender }.run());
     }
 
     /// Delivers a published revision to the synced watchers of its keys. Never waits.
