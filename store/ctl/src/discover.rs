@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use base::order::Order;
 use serde::Deserialize;
 
 use crate::Usage;
@@ -125,7 +126,7 @@ fn running() -> Vec<PathBuf> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let mut found: Vec<PathBuf> =
         processes.filter_map(|process| data_dir_of(&process.path())).collect();
-    found.sort();
+    found.order();
     found
 }
 

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use base::memory::Budget;
+use base::order::Order;
 use store::maintenance::{AutoCompaction, LeaseCheckpoints};
 use store::server::{ConnectionLimits, Keepalive, Origins};
 use store::{InitialMember, InitialState};
@@ -136,7 +137,7 @@ impl Settings {
             ));
         };
         let mut urls: Vec<&String> = members.iter().flat_map(|member| &member.peer_urls).collect();
-        urls.sort();
+        urls.order();
         if urls.windows(2).any(|pair| pair[0] == pair[1]) {
             return conflict(format!("initial cluster {text} has duplicate url"));
         }

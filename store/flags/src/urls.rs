@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use base::order::Order;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scheme {
     Http,
@@ -169,7 +171,7 @@ fn split(authority: &str) -> Option<(&str, u16)> {
 /// Parses a comma-separated list; as in etcd sorted and without duplicates.
 pub fn parse_list(text: &str) -> Result<Vec<Url>, UrlError> {
     let mut urls = text.split(',').map(str::parse).collect::<Result<Vec<Url>, _>>()?;
-    urls.sort_by_key(Url::to_string);
+    urls.order_by_key(Url::to_string);
     urls.dedup();
     Ok(urls)
 }
@@ -182,7 +184,7 @@ pub fn parse_members(text: &str) -> Result<Vec<(String, Vec<Url>)>, UrlError> {
         members.entry(name.to_owned()).or_default().push(url.parse()?);
     }
     for urls in members.values_mut() {
-        urls.sort_by_key(Url::to_string);
+        urls.order_by_key(Url::to_string);
     }
     Ok(members.into_iter().collect())
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use base::order::Order;
 use tokio::sync::Notify;
 
 use super::deadlines::Deadlines;
@@ -140,7 +141,7 @@ impl Lessor {
     pub fn by_expiry(&self, mut ids: Vec<i64>) -> Vec<i64> {
         let now = self.clock.now();
         let inner = self.lock();
-        ids.sort_by_key(|id| inner.deadlines.remaining(*id, now).unwrap_or(Duration::MAX));
+        ids.order_by_key(|id| inner.deadlines.remaining(*id, now).unwrap_or(Duration::MAX));
         ids
     }
 

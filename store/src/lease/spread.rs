@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use base::order::Order;
+
 /// Fewer leases than this are not spread.
 const MANY: usize = 1000;
 
@@ -11,7 +13,7 @@ const PER_SECOND: u32 = 750;
 /// Delays some of `remaining` so that no more than [`PER_SECOND`] end in any second. None ends
 /// earlier than it would, and the order stays. Sorted by time when it returns.
 pub(super) fn spread(remaining: &mut [(Duration, i64)]) {
-    remaining.sort_unstable();
+    remaining.order();
     if remaining.len() < MANY {
         return;
     }

@@ -45,7 +45,8 @@ pub(super) enum Verdict {
 
 /// Compares the hashes of one revision. That of the leader, `mine`, counts as any other.
 pub(super) fn by_majority(me: u64, mine: Fingerprint, others: &[Answer]) -> Verdict {
-    let mut members_by_hash = BTreeMap::from([(mine.hash, vec![me])]);
+    let mut members_by_hash = BTreeMap::new();
+    members_by_hash.insert(mine.hash, vec![me]);
     let mut silent = 0;
     for (id, theirs) in others {
         match theirs {

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use rand::random;
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
@@ -108,7 +109,7 @@ fn check_initial(config: &Config) -> Result<(), String> {
     if initial.iter().flat_map(|member| &member.peer_urls).any(|url| !seen.insert(url)) {
         return Err(format!("initial cluster {} has duplicate url", shown(initial)));
     }
-    let sorted = |urls: &[String]| urls.iter().cloned().collect::<BTreeSet<_>>();
+    let sorted = |urls: &[String]| urls.iter().cloned().collect_set();
     let (named, advertised) = (sorted(&me.peer_urls), sorted(&config.peer_urls));
     if config.cluster.state == InitialState::New && named != advertised {
         let join = |urls: &BTreeSet<String>| urls.iter().cloned().collect::<Vec<_>>().join(",");
@@ -212,8 +213,8 @@ async fn ask_the_others(
 fn join(config: &Config, existing: pb::MembersAnswer) -> Result<Plan, String> {
     let initial = &config.cluster.initial;
     let described = |member: &pb::KnownMember| {
-        let urls: BTreeSet<&String> = member.peer_urls.iter().collect();
-        initial.iter().find(|named| named.peer_urls.iter().collect::<BTreeSet<_>>() == urls)
+        let urls: BTreeSet<&String> = member.peer_urls.iter().collect_set();
+        initial.iter().find(|named| named.peer_urls.iter().collect_set() == urls)
     };
     let wrong = |reason: String| {
         Err(format!("error validating peerURLs {}: {reason}", shown_known(&existing.members)))

@@ -2,6 +2,7 @@
 //! same ids independently.
 
 use aws_lc_rs::digest;
+use base::order::Order;
 
 fn first_eight_bytes_of_sha1(input: &[u8]) -> u64 {
     // etcd's choice. Ids are names, not secrets.
@@ -14,7 +15,7 @@ fn first_eight_bytes_of_sha1(input: &[u8]) -> u64 {
 /// added to a running cluster, in seconds since 1970; founding members have none.
 pub fn member_id(peer_urls: &[String], token: &str, added: Option<u64>) -> u64 {
     let mut sorted: Vec<&str> = peer_urls.iter().map(String::as_str).collect();
-    sorted.sort_unstable();
+    sorted.order();
     let mut input = sorted.concat();
     input.push_str(token);
     if let Some(added) = added {
@@ -26,7 +27,7 @@ pub fn member_id(peer_urls: &[String], token: &str, added: Option<u64>) -> u64 {
 /// The id of a new cluster of these members.
 pub fn cluster_id(member_ids: &[u64]) -> u64 {
     let mut sorted = member_ids.to_vec();
-    sorted.sort_unstable();
+    sorted.order();
     let input: Vec<u8> = sorted.iter().flat_map(|id| id.to_be_bytes()).collect();
     first_eight_bytes_of_sha1(&input)
 }

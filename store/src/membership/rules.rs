@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use base::order::Order;
+
 use super::Refusal;
 use crate::raft::types::{MemberNode, Membership};
 
@@ -172,7 +174,7 @@ pub(super) fn peer_urls(urls: &[String]) -> Result<Vec<String>, Refusal> {
     }
     let mut sorted: Vec<String> =
         urls.iter().map(|url| peer_url(url.trim())).collect::<Result<_, _>>()?;
-    sorted.sort_unstable();
+    sorted.order();
     Ok(sorted)
 }
 

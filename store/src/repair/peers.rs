@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use base::order::Order;
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
 use tokio::time::Instant;
@@ -102,7 +103,7 @@ async fn ask_all(store: &Embedded) -> io::Result<Round> {
     others.retain(|id| *id != published.identity.member_id);
     // The leader is known to be reachable.
     let leader = store.leader();
-    others.sort_by_key(|id| Some(*id) != leader);
+    others.order_by_key(|id| Some(*id) != leader);
     let (mut silent, mut compacted) = (Vec::new(), -1);
     for id in others {
         match fetch(store, id, &mut wanted).await? {

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::Order;
+
 use crate::config::InitialMember;
 
 /// Errors in the cluster configuration, in etcd's words.
@@ -54,7 +56,7 @@ pub fn check_urls(urls: &[String]) -> Result<Vec<String>, BootstrapError> {
     }
     let checked: Result<Vec<_>, _> = urls.iter().map(|url| check_url(url.trim())).collect();
     let mut checked = checked?;
-    checked.sort();
+    checked.order();
     Ok(checked)
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
+use base::order::CollectOrdered;
 use bytes::Bytes;
 
 use super::any::{SnapshotFormat, load_any};
@@ -82,7 +83,7 @@ impl Contents {
         self.keeper.flush();
         let (revision, keys) = (self.revision + 1, self.keys.len() as u64);
         let mut rebuild = Rebuild::new(revision, revision, Side::default());
-        let used: BTreeSet<i64> = self.keys.values().map(|kv| kv.lease).collect();
+        let used: BTreeSet<i64> = self.keys.values().map(|kv| kv.lease).collect_set();
         for (id, seconds) in self.leases.iter().filter(|(id, _)| used.contains(id)) {
             rebuild.lease_with_remaining(*id, *seconds, 0);
         }

@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::order::Order;
+
 use super::any::SnapshotFormat;
 use super::decode::peek;
 use super::encoding::Encoding;
@@ -116,7 +118,7 @@ impl SnapshotDir {
             .map(|name| self.dir.join(name))
             .filter(|path| index_of(path).is_some())
             .collect();
-        paths.sort_unstable_by(|a, b| b.cmp(a));
+        paths.order_by(|a, b| b.cmp(a));
         paths
     }
 

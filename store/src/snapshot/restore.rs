@@ -6,6 +6,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
+
 use super::any::load_any;
 use super::bootstrap::{self, BootstrapError};
 use super::encode;
@@ -204,7 +206,7 @@ fn new_identity() -> Identity {
 }
 
 fn voters(nodes: BTreeMap<u64, MemberNode>) -> Membership {
-    let ids: BTreeSet<u64> = nodes.keys().copied().collect();
+    let ids: BTreeSet<u64> = nodes.keys().copied().collect_set();
     Membership::new(vec![ids], nodes).expect("voters that are also nodes are a valid membership")
 }
 

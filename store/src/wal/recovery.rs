@@ -18,6 +18,7 @@
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use base::order::Order;
 use store_state::failpoint;
 
 use super::index::Span;
@@ -193,7 +194,7 @@ pub(super) fn list(dir: &Path) -> Result<Vec<u64>, WalError> {
         let path = entry.map_err(io_error("list", dir))?.path();
         sequences.extend(segment::sequence_of(&path));
     }
-    sequences.sort_unstable();
+    sequences.order();
     Ok(sequences)
 }
 

@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use base::order::Order;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::encoding::{WireType, decode_key, decode_varint};
@@ -31,7 +32,7 @@ pub(super) fn emit(
     let malformed = Malformed { message: message.name };
     let mut values = values(message, wire).ok_or_else(|| malformed.clone())?;
     // The sort is stable: values of a repeated field keep their order.
-    values.sort_by_key(|(field, _)| *field);
+    values.order_by_key(|(field, _)| *field);
     out.push('{');
     let mut rest = values.as_slice();
     while let Some((at, _)) = rest.first() {

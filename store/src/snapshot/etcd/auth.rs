@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::Order;
 use prost::Message;
 use store_proto::authpb;
 
@@ -61,7 +62,7 @@ pub(super) fn take_role(
     let role = authpb::Role::decode(value).map_err(|_| "a role is malformed")?;
     let mut permissions: Vec<_> =
         role.key_permission.into_iter().map(Permission::from_wire).collect();
-    permissions.sort_by(|a, b| a.key.cmp(&b.key));
+    permissions.order_by(|a, b| a.key.cmp(&b.key));
     roles.insert(name, Role { permissions });
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::io;
 
+use base::order::{CollectOrdered, Order};
 use bytes::Bytes;
 use prost::Message;
 use sha2::{Digest, Sha256};
@@ -35,7 +36,7 @@ impl Export {
     pub(in crate::snapshot) fn new(meta: Meta, state: State) -> Result<Self, WriteError> {
         let base = state.base().filter(|kv| kv.mod_revision < state.compacted);
         let mut base: Vec<_> = base.map(|kv| (kv.mod_revision, kv.key.clone())).collect();
-        base.sort_unstable();
+        base.order();
         let mut writer = Writer::planning();
         fill(&meta, &state, &base, &mut writer)?;
         let plan = writer.finish()?;
@@ -101,7 +102,7 @@ fn put_alarms(state: &State, writer: &mut Writer<'_>) -> Result<(), WriteError> 
             pb::AlarmMember { member_id: alarm.member_id, alarm: kind.into() }.encode_to_vec()
         })
         .collect();
-    alarms.sort();
+    alarms.order();
     alarms.iter().filter(|alarm| !alarm.is_empty()).try_for_each(|alarm| writer.put(alarm, b""))
 }
 
@@ -182,7 +183,8 @@ impl Records<'_, '_> {
 fn put_leases(state: &State, writer: &mut Writer<'_>) -> Result<(), WriteError> {
     writer.bucket(b"lease")?;
     // In order of the bytes of their ids: negative ones last.
-    let leases: BTreeMap<u64, _> = state.leases().map(|(id, lease)| (id as u64, lease)).collect();
+    let leases: BTreeMap<u64, _> =
+        state.leases().map(|(id, lease)| (id as u64, lease)).collect_map();
     for (id, lease) in leases {
         let (ttl, remaining_ttl) = (lease.ttl, lease.remaining_ttl);
         let message = messages::Lease { id: id as i64, ttl, remaining_ttl };

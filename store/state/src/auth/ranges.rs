@@ -1,5 +1,6 @@
 //! Sets of keys as sorted ranges that neither overlap nor touch.
 
+use base::order::Order;
 use bytes::Bytes;
 
 use super::state::Permission;
@@ -39,7 +40,7 @@ impl Ranges {
     fn union(ranges: impl Iterator<Item = KeyRange>) -> Self {
         let mut intervals: Vec<_> =
             ranges.map(|range| Interval::of(&range)).filter(|one| !one.is_empty()).collect();
-        intervals.sort_by(|a, b| a.begin.cmp(&b.begin));
+        intervals.order_by(|a, b| a.begin.cmp(&b.begin));
         let mut merged: Vec<Interval> = Vec::with_capacity(intervals.len());
         for next in intervals {
             match merged.last_mut() {

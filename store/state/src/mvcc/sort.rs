@@ -1,5 +1,7 @@
 //! The order of a range's keys.
 
+use base::order::Order;
+
 use crate::types::*;
 
 /// False for the order of keys, which the maps have already.
@@ -24,7 +26,7 @@ pub(super) fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest) -> Result<()
         SortTarget::Value => {
             let read = kvs.drain(..).map(|kv| kv.value.read().map(|value| (value, kv)));
             let mut read = read.collect::<Result<Vec<_>, _>>()?;
-            read.sort_by(|(a, _), (b, _)| directed(a.cmp(b)));
+            read.order_by(|(a, _), (b, _)| directed(a.cmp(b)));
             kvs.extend(read.into_iter().map(|(_, kv)| kv));
             return Ok(());
         }
