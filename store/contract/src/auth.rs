@@ -70,4 +70,27 @@ impl Refusal {
         Refusal::InvalidManagement,
         Refusal::OldRevision,
     ];
+
+    /// The refusal that a server has sent, as the message of a status or as the reason for cancelling a watch.
+    /// etcd's protocol tells refusals apart by nothing but their texts.
+    pub fn from_message(message: &str) -> Option<Self> {
+        // A reason is a status as Go prints it: `rpc error: code = … desc = …`.
+        let text = message.split_once(" desc = ").map_or(message, |(_, text)| text);
+        Self::WITH_STATUS.into_iter().find(|refusal| refusal.to_string() == text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_text_is_a_refusal() {
+        for refusal in Refusal::WITH_STATUS {
+            assert_eq!(Refusal::from_message(&refusal.to_string()), Some(refusal));
+            let reason = format!("rpc error: code = Unauthenticated desc = {refusal}");
+            assert_eq!(Refusal::from_message(&reason), Some(refusal));
+        }
+        assert_eq!(Refusal::from_message("cannot connect: permission denied"), None);
+    }
 }

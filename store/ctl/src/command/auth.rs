@@ -1,5 +1,6 @@
 //! `auth enable|disable|status`.
 
+use store_contract::auth::Refusal;
 use store_proto::etcdserverpb as pb;
 
 use super::{Context, within};
@@ -35,7 +36,7 @@ async fn enable(run: &Context, session: &Session) -> anyhow::Result<()> {
     let mut client = session.auth();
     let first = within(run.timeout, client.auth_enable(pb::AuthEnableRequest {})).await;
     let Err(error) = first else { return Ok(()) };
-    if !error.to_string().contains("root user does not have root role") {
+    if error.downcast_ref() != Some(&Refusal::RootRoleNotExist) {
         return Err(error);
     }
     let role = pb::AuthRoleAddRequest { name: ROOT.to_owned() };

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use futures::future::join_all;
+use store_contract::auth::Refusal;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::alarm_request::AlarmAction;
 
@@ -44,7 +45,7 @@ async fn probe(run: &Context, endpoint: String) -> Health {
     let read = within(run.timeout, session.kv().range(request)).await;
     let took = Some(start.elapsed());
     if let Err(error) = read
-        && !error.to_string().contains("permission denied")
+        && error.downcast_ref() != Some(&Refusal::PermissionDenied)
     {
         return Health { endpoint, took, error: format!("{error:#}") };
     }

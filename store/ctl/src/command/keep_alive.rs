@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use store_contract::auth::Refusal;
 use store_proto::etcdserverpb as pb;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -89,7 +90,7 @@ fn no_answer() -> Status {
 }
 
 fn is_expired_token(status: &Status) -> bool {
-    status.message().contains("invalid auth token")
+    Refusal::from_message(status.message()) == Some(Refusal::InvalidToken)
 }
 
 /// Time between renewals: a third of the lease's, as clientv3 does.

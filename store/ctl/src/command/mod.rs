@@ -27,6 +27,7 @@ mod watcher;
 
 use std::time::Duration;
 
+use store_contract::auth::Refusal;
 use tonic::Status;
 
 use crate::Host;
@@ -125,8 +126,11 @@ pub async fn within<T>(
     }
 }
 
-/// The server's error message, or the status code if there is none.
+/// The server's error message, or the status code if there is none. A [`Refusal`] keeps its type.
 pub fn refusal(status: &Status) -> anyhow::Error {
+    if let Some(refusal) = Refusal::from_message(status.message()) {
+        return refusal.into();
+    }
     if status.message().is_empty() {
         return anyhow::anyhow!("the server refused: {}", status.code().description());
     }

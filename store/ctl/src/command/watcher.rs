@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use store_contract::auth::Refusal;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::watch_request::RequestUnion;
 use tokio::sync::mpsc;
@@ -114,7 +115,9 @@ impl Watcher {
     }
 
     fn is_expired_token(&self, answer: &pb::WatchResponse) -> bool {
-        answer.canceled && !self.renewed && answer.cancel_reason.contains("invalid auth token")
+        answer.canceled
+            && !self.renewed
+            && Refusal::from_message(&answer.cancel_reason) == Some(Refusal::InvalidToken)
     }
 
     async fn renew_token(&mut self) -> anyhow::Result<()> {

@@ -15,6 +15,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Full};
+use store_contract::auth::Refusal;
 use store_proto::etcdserverpb as pb;
 use tokio::sync::Mutex;
 use tonic::Status;
@@ -205,7 +206,9 @@ impl Shared {
                 let mut client = pb::auth_client::AuthClient::new(channel);
                 match client.authenticate(request).await {
                     Ok(response) => response.into_inner().token,
-                    Err(status) if status.message().contains("authentication is not enabled") => {
+                    Err(status)
+                        if Refusal::from_message(status.message()) == Some(Refusal::NotEnabled) =>
+                    {
                         return Ok(None);
                     }
                     Err(status) => return Err(status),
@@ -298,14 +301,11 @@ fn retry_for_answer(answer: &Result<Response<Body>, Status>) -> Retry {
 /// Reads the status from the headers, where it is if the answer has no body.
 fn retry_for(headers: &HeaderMap) -> Retry {
     let Some(status) = Status::from_header_map(headers) else { return Retry::None };
-    const EXPIRED_TOKEN: [&str; 3] = [
-        "etcdserver: invalid auth token",
-        "etcdserver: revision of auth store is old",
-        "etcdserver: user name is empty",
-    ];
-    match status.code() {
-        tonic::Code::Unavailable => Retry::OtherEndpoint,
-        _ if EXPIRED_TOKEN.contains(&status.message()) => Retry::NewToken,
+    if status.code() == tonic::Code::Unavailable {
+        return Retry::OtherEndpoint;
+    }
+    match Refusal::from_message(status.message()) {
+        Some(Refusal::InvalidToken | Refusal::OldRevision | Refusal::UserEmpty) => Retry::NewToken,
         _ => Retry::None,
     }
 }

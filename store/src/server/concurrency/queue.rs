@@ -6,6 +6,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use tonic::Status;
 
+use crate::remote::from_status;
 use crate::server::access::{Access, Caller};
 use crate::types::*;
 use crate::{Error, Watcher};
@@ -18,8 +19,7 @@ const SESSION_TTL: i64 = 60;
 /// A member that stops keeps the code `Unavailable`, so that clients retry elsewhere: in etcd they
 /// lose the connection. A damaged value keeps its code too.
 pub(super) fn as_unknown(refusal: Status) -> Status {
-    let kept = [Error::Stopped, Damaged::Repairing.into(), Damaged::Lost.into()];
-    if kept.iter().any(|error| refusal.message() == error.to_string()) {
+    if matches!(from_status(refusal.clone()), Error::Stopped | Error::Damaged(_)) {
         return refusal;
     }
     Status::unknown(refusal.message())

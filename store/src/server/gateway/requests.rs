@@ -3,6 +3,7 @@
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, stream};
+use http_body_util::LengthLimitError;
 use store_proto::reflect::Message;
 use tonic::Status;
 
@@ -52,7 +53,7 @@ pub(super) async fn only(
 }
 
 fn is_length_limit(error: &axum::Error) -> bool {
-    std::error::Error::source(error).is_some_and(|source| source.to_string().contains("limit"))
+    std::error::Error::source(error).is_some_and(|source| source.is::<LengthLimitError>())
 }
 
 /// The messages of a streaming request, parsed while the body arrives.
