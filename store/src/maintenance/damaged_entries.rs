@@ -9,6 +9,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::Error;
 use crate::embedded::Embedded;
+use crate::raft::log::DamagedEntry;
 use crate::tracked::spawn_until;
 
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
@@ -19,8 +20,12 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
         while wanted.changed().await.is_ok()
             && let Some(store) = store.upgrade()
         {
-            let (index, error) = wanted.borrow_and_update().clone();
-            tracing::error!(error, index, "the log is damaged; sending a snapshot instead");
+            let DamagedEntry { index, reason } = wanted.borrow_and_update().clone();
+            tracing::error!(
+                error = reason,
+                index,
+                "the log is damaged; sending a snapshot instead"
+            );
             if let Err(error) = store.replace_entry(index).await {
                 tracing::warn!(%error, "the damaged entry is not replaced yet");
                 // Another member may have it whole. A leader that has begun a transfer serves no more reads.

@@ -37,11 +37,25 @@ const ABSENT_PAUSE: Duration = Duration::from_millis(10);
 /// Pause before replication tries again to read an entry that it could not.
 const UNREADABLE_PAUSE: Duration = Duration::from_secs(1);
 
+/// An applied entry that replication cannot read.
+#[derive(Clone, Debug, Default)]
+pub struct DamagedEntry {
+    pub index: u64,
+    pub reason: String,
+}
+
+/// One step of a scan through the log.
+pub struct Scanned {
+    pub entries: io::Result<Vec<Entry>>,
+    /// The index after the entries, even if they are damaged.
+    pub after: u64,
+}
+
 /// Signals between replication and the task that replaces damaged entries by a snapshot.
 #[derive(Debug, Default)]
 pub struct Replacement {
-    /// The applied entry at which replication waits, and the reason.
-    pub wanted: watch::Sender<(u64, String)>,
+    /// The entry at which replication waits.
+    pub wanted: watch::Sender<DamagedEntry>,
     /// Ends all streams of appends, since openraft purges no entry that one may send.
     pub interruption: Notify,
     /// Notified when a read has got past a damaged record, which a start would still refuse.
@@ -94,22 +108,22 @@ impl LogStore {
         }
     }
 
-    /// The next entries at or after index `from`, and the index after them, even if they are damaged. Those that
-    /// the WAL has are read from it. `None` at the end. Blocks.
-    pub fn scan(&self, from: u64) -> Option<(io::Result<Vec<Entry>>, u64)> {
+    /// The next entries at or after index `from`. Those that the WAL has are read from it.
+    /// `None` at the end. Blocks.
+    pub fn scan(&self, from: u64) -> Option<Scanned> {
         let log = self.lock();
         let range = from.max(log.indexes().start)..log.indexes().end;
         let runs = log.index.runs(range.clone(), 1);
         let Some(run) = runs.last() else {
             let Found::InMemory(entries) = log.find(range, READ_BYTES) else { return None };
-            return after(&entries).map(|next| (Ok(entries), next));
+            return after(&entries).map(|after| Scanned { entries: Ok(entries), after });
         };
         drop(log);
         let read = self.wal.as_ref()?.read(&runs).map_err(|error| match error {
             WalError::Io { source, .. } if lacks_resources(&source) => source,
             error => io::Error::new(io::ErrorKind::InvalidData, error),
         });
-        Some((read, run.after()))
+        Some(Scanned { entries: read, after: run.after() })
     }
 
     /// The entries of a damaged `range` that are whole in memory or in the WAL, in any order. Blocks.
@@ -297,7 +311,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
             let entries = match self.read_some(start..end).await {
                 Err(error) if lacks_resources(&error) || start < self.lock().applied_before => {
                     if !lacks_resources(&error) {
-                        self.replacement.wanted.send_replace((start, error.to_string()));
+                        let damaged = DamagedEntry { index: start, reason: error.to_string() };
+                        self.replacement.wanted.send_replace(damaged);
                     }
                     tokio::time::sleep(UNREADABLE_PAUSE).await;
                     continue;

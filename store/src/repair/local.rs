@@ -8,7 +8,7 @@ use openraft::EntryPayload;
 use crate::command::{Command, Envelope};
 use crate::disk::lacks_resources;
 use crate::published::Published;
-use crate::raft::log::LogStore;
+use crate::raft::log::{LogStore, Scanned};
 use crate::raft::types::{Entry, Proposal};
 use crate::snapshot::{self, SnapshotDir};
 use crate::types::{RequestOp, Txn};
@@ -40,7 +40,7 @@ impl Copies for Files {
         let (mut next, mut is_whole) = (0, true);
         // The log comes first: what is purged meanwhile is in the snapshot by then.
         while !wanted.is_empty()
-            && let Some((entries, after)) = self.log.scan(next)
+            && let Some(Scanned { entries, after }) = self.log.scan(next)
         {
             is_whole &= entries.is_ok();
             let entries = match entries {

@@ -67,7 +67,7 @@ impl Embedded {
             revision: state.revision,
             compacted: state.compacted,
             voters: self.published.membership.load().voter_ids().collect(),
-            unreadable: self.log.replacement.wanted.borrow().1.clone(),
+            unreadable: self.log.replacement.wanted.borrow().reason.clone(),
             has_corrupt_alarm: state.side.alarms.any(AlarmKind::Corrupt),
         }
     }
