@@ -109,7 +109,7 @@ pub async fn a_compacted_start_is_cancelled(wire: &Wire) {
 
 pub async fn large_revisions_are_cut_when_asked(wire: &Wire) {
     let mut stream = Stream::open(wire);
-    stream.create(pb::WatchCreateRequest { fragment: true, ..create_all() }).await;
+    stream.create(pb::WatchCreateRequest { fragment: true, prev_kv: true, ..create_all() }).await;
     stream.next().await;
     // Together larger than the request limit, which also bounds a fragment.
     let value = "v".repeat(12_000);
@@ -128,6 +128,23 @@ pub async fn large_revisions_are_cut_when_asked(wire: &Wire) {
         }
     }
     assert_eq!(revisions, [(2, 100), (3, 100), (4, 100)].into());
+
+    // No put can exceed the limit, but one deletion shows all of the previous values.
+    let everything =
+        pb::DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), prev_kv: false };
+    accepted(wire.kv().delete_range(everything).await);
+    let mut answer = stream.next().await;
+    assert!(answer.fragment, "{} events came uncut", answer.events.len());
+    let mut deletions = std::mem::take(&mut answer.events);
+    while answer.fragment {
+        answer = stream.next().await;
+        deletions.append(&mut answer.events);
+    }
+    assert_eq!(deletions.len(), 300);
+    for event in deletions {
+        assert_eq!(event.kv.expect("a key").mod_revision, 5);
+        assert!(event.prev_kv.expect("a previous value").value == value);
+    }
 }
 
 pub async fn progress_answers_with_the_revision(wire: &Wire) {
