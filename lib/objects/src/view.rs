@@ -19,7 +19,13 @@
 //! not serialized. Fields with `#[serde(skip)]` or `#[serde(flatten)]` are the program's own, and a field with its own
 //! `deserialize_with` may have any type.
 //!
+//! The attribute replaces the derived `Deserialize` with a much smaller one. A view keeps serde's own if it is generic,
+//! or needs more than `rename` and `deserialize_with` to be read, such as `flatten` or `alias`.
+//!
 //! All other fields are dropped while parsing, so a view must never be written back with PUT: components patch.
+
+#[doc(hidden)]
+pub mod decoder;
 
 pub use objects_macros::view;
 use serde::{Deserialize, Deserializer};
@@ -103,6 +109,60 @@ mod tests {
         let given = json!({"containers": null, "hostIPC": null, "hostname": "a"});
         assert_eq!(serde_json::from_value::<PodSpec>(given).unwrap(), PodSpec::default());
         assert_eq!(json!(PodSpec::default()), json!({}));
+    }
+
+    /// Declares the same view twice. Any attribute on the struct selects serde's derive.
+    macro_rules! twins {
+        ($fields:tt) => {
+            #[view("core.v1.PodSpec")]
+            #[derive(Deserialize, Serialize)]
+            struct Shared $fields
+
+            #[view("core.v1.PodSpec")]
+            #[derive(Deserialize, Serialize)]
+            #[serde(expecting = "struct Shared")]
+            struct Derived $fields
+        };
+    }
+
+    twins!({
+        host_ipc: _,
+        priority: _,
+        containers: Vec<Container>,
+        #[serde(rename = "nodeName", deserialize_with = "length")]
+        node: Option<usize>,
+    });
+
+    fn length<'de, D: Deserializer<'de>>(text: D) -> Result<Option<usize>, D::Error> {
+        Ok(Some(String::deserialize(text)?.len()))
+    }
+
+    #[test]
+    fn results_and_errors_are_those_of_the_derive() {
+        fn outcome<T: serde::de::DeserializeOwned + Serialize>(text: &str) -> String {
+            format!("{:?}", serde_json::from_str::<T>(text).map(|view| json!(view)))
+        }
+        for text in [
+            "{}",
+            "null",
+            "7",
+            r#"{"nodeName": "abc", "x": [{}], "x": 1, "priority": 3, "host\u0049PC": true}"#,
+            r#"{"priority": null, "hostIPC": null, "containers": [{"name": null}, {}]}"#,
+            r#"{"priority": null, "priority": 1}"#,
+            r#"{"nodeName": null}"#,
+            r#"{"hostIPC": "yes"}"#,
+            r#"{"containers": [null]}"#,
+            r#"{"x": [}"#,
+            r#"{"priority": 1"#,
+        ] {
+            assert_eq!(outcome::<Shared>(text), outcome::<Derived>(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_list_has_no_spare_capacity() {
+        let spec: PodSpec = serde_json::from_str(r#"{"containers": [{}]}"#).unwrap();
+        assert_eq!(spec.containers.capacity(), 1);
     }
 
     #[test]

@@ -6,21 +6,26 @@ use syn::ext::IdentExt;
 use syn::parse::Parser;
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned;
-use syn::{Error, Expr, ExprLit, ItemStruct, Lit, Meta, Result, Token, Type, parse_quote};
+use syn::{Error, Expr, ExprLit, ItemStruct, Lit, Result, Token, Type, parse_quote};
 
+use crate::decoder;
+use crate::stated::Stated;
 use crate::table::{self, Definition};
 use crate::types::{self, Fit};
 
 struct View {
     definitions: Vec<Definition>,
     omit_empty: bool,
+    /// False if the view needs serde's derive.
+    shares_decoder: bool,
 }
 
 pub fn view(arguments: TokenStream, item: TokenStream) -> Result<TokenStream> {
-    let view = View::read(arguments)?;
     let mut item: ItemStruct = syn::parse2(item)?;
+    let view = View::read(arguments, &item)?;
     let checks: Vec<_> =
         item.fields.iter_mut().map(|field| view.complete(field)).collect::<Result<_>>()?;
+    let decoder = view.shares_decoder.then(|| decoder::replace_derive(&mut item)).transpose()?;
     // A constant cannot name the parameters of a generic view.
     let checks = if item.generics.params.is_empty() { &checks[..] } else { &[] };
     let names = view.definitions.iter().map(|definition| definition.name);
@@ -36,13 +41,18 @@ pub fn view(arguments: TokenStream, item: TokenStream) -> Result<TokenStream> {
             #[allow(unused_imports)]
             use ::objects::view::NotAView as _;
             #(#checks)*
+            #decoder
         };
     })
 }
 
 impl View {
-    fn read(arguments: TokenStream) -> Result<Self> {
-        let mut view = Self { definitions: Vec::new(), omit_empty: false };
+    fn read(arguments: TokenStream, item: &ItemStruct) -> Result<Self> {
+        let mut view = Self {
+            definitions: Vec::new(),
+            omit_empty: false,
+            shares_decoder: decoder::supports(item),
+        };
         for argument in Punctuated::<Expr, Token![,]>::parse_terminated.parse2(arguments)? {
             match &argument {
                 Expr::Lit(ExprLit { lit: Lit::Str(name), .. }) => {
@@ -64,7 +74,7 @@ impl View {
         if stated.has("skip") || stated.has("flatten") {
             return Ok(TokenStream::new());
         }
-        let rows = self.rows(field, stated.name.as_deref())?;
+        let rows = self.rows(field, stated.name().as_deref())?;
         let row = rows[0];
         if let Type::Infer(_) = field.ty {
             let advice = || Error::new(field.ty.span(), format!("name a type for {}", row.kind));
@@ -75,13 +85,13 @@ impl View {
 
         let (name, (head, _)) = (row.name, types::head(&field.ty));
         let mut add = |attribute: TokenStream| field.attrs.push(parse_quote!(#[serde(#attribute)]));
-        if stated.name.is_none() {
+        if stated.name().is_none() {
             add(quote!(rename = #name));
         }
         if !stated.has("default") {
             add(quote!(default));
         }
-        if !is_custom && head != "Option" {
+        if !self.shares_decoder && !is_custom && head != "Option" {
             let reader = if head == "Vec" { "compact" } else { "nullable" };
             let reader = format!("::objects::view::{reader}");
             add(quote!(deserialize_with = #reader));
@@ -140,36 +150,6 @@ fn emptiness(head: &str) -> Option<&'static str> {
         "String" => Some("String::is_empty"),
         "bool" => Some("::objects::view::is_false"),
         _ => None,
-    }
-}
-
-/// The serde attributes that a field has already.
-#[derive(Default)]
-struct Stated {
-    words: Vec<Meta>,
-    name: Option<String>,
-}
-
-impl Stated {
-    fn read(field: &syn::Field) -> Result<Self> {
-        let mut stated = Self::default();
-        for attribute in field.attrs.iter().filter(|attribute| attribute.path().is_ident("serde")) {
-            stated.words.extend(
-                attribute.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated)?,
-            );
-        }
-        stated.name = stated.words.iter().find_map(|word| match word {
-            Meta::NameValue(pair) if pair.path.is_ident("rename") => match &pair.value {
-                Expr::Lit(ExprLit { lit: Lit::Str(name), .. }) => Some(name.value()),
-                _ => None,
-            },
-            _ => None,
-        });
-        Ok(stated)
-    }
-
-    fn has(&self, name: &str) -> bool {
-        self.words.iter().any(|word| word.path().is_ident(name))
     }
 }
 

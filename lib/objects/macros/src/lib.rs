@@ -1,6 +1,8 @@
 //! The attribute `#[view]`, which `objects::view` exports and describes.
 
+mod decoder;
 mod expand;
+mod stated;
 mod table;
 mod types;
 
