@@ -27,6 +27,10 @@ pub struct Ignored(Vec<String>);
 impl Findings {
     /// `field` is a path in the file's own names; `reason` ends with the way out.
     pub fn refuse(&mut self, field: impl Display, reason: impl Display) {
+        self.add_refusal(&field, &reason);
+    }
+
+    fn add_refusal(&mut self, field: &dyn Display, reason: &dyn Display) {
         let refusal = (field.to_string(), reason.to_string());
         if !self.refused.iter().take(MAX_LISTED).any(|known| *known == refusal) {
             self.refused.push(refusal);

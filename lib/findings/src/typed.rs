@@ -3,9 +3,11 @@
 //! serde stops at the first fault, so the document is read again without the field that had it, until none is left.
 
 use std::cell::OnceCell;
+use std::convert::Infallible;
+use std::fmt;
 
 use serde::de::value::StrDeserializer;
-use serde::de::{DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, DeserializeSeed, Expected, MapAccess, SeqAccess, Visitor};
 use serde::{Deserializer, forward_to_deserialize_any};
 use serde_json::{Error, Value};
 
@@ -25,12 +27,26 @@ impl Findings {
     /// Refuses each unknown or mistyped field, and returns the document without them for further checks. `None` if
     /// it cannot do without them. As in Go, a null field is an absent one.
     pub fn typed<T: DeserializeOwned>(&mut self, document: &Value, case: LetterCase) -> Option<T> {
+        let mut typed = None;
+        self.read_past_faults(document, case, &mut |root| {
+            typed = Some(T::deserialize(root)?);
+            Ok(())
+        });
+        typed
+    }
+
+    /// Calls `read` until it succeeds, or until nothing more can be left out.
+    fn read_past_faults(
+        &mut self,
+        document: &Value,
+        case: LetterCase,
+        read: &mut dyn FnMut(&Node<'_>) -> Result<(), Error>,
+    ) {
         let mut skipped: Vec<String> = Vec::new();
         while skipped.len() <= MAX_LISTED {
             let pass = Pass { case, skipped: &skipped, fault: OnceCell::new() };
-            let read = T::deserialize(Node { value: document, path: String::new(), pass: &pass });
-            let error = match read {
-                Ok(read) => return Some(read),
+            let error = match read(&Node { value: document, path: String::new(), pass: &pass }) {
+                Ok(()) => return,
                 Err(error) => error.to_string(),
             };
             let path = pass.fault.get().cloned().unwrap_or_default();
@@ -46,7 +62,6 @@ impl Findings {
             }
             skipped.push(path);
         }
-        None
     }
 }
 
@@ -67,21 +82,28 @@ fn below(path: &str, name: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }
 
+/// The error of a visitor that takes no scalar.
+fn invalid_type(scalar: &Value, expected: &dyn Expected) -> Error {
+    struct Refusing<'a>(&'a dyn Expected);
+
+    impl Visitor<'_> for Refusing<'_> {
+        type Value = Infallible;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            Expected::fmt(self.0, f)
+        }
+    }
+
+    let Err(error) = scalar.deserialize_any(Refusing(expected));
+    error
+}
+
 /// One reading of the document.
 struct Pass<'a> {
     case: LetterCase,
     skipped: &'a [String],
     /// Path of the innermost value that has failed.
     fault: OnceCell<String>,
-}
-
-impl Pass<'_> {
-    fn watch<T>(&self, path: &str, read: Result<T, Error>) -> Result<T, Error> {
-        if read.is_err() {
-            self.fault.get_or_init(|| path.to_owned());
-        }
-        read
-    }
 }
 
 struct Node<'a> {
@@ -110,13 +132,18 @@ impl<'a> Node<'a> {
         Children { rest: all.into_iter(), current: None }
     }
 
-    fn read<S: DeserializeSeed<'a>>(self, seed: S) -> Result<S::Value, Error> {
-        let (path, pass) = (self.path.clone(), self.pass);
-        pass.watch(&path, seed.deserialize(self))
+    fn read<S: DeserializeSeed<'a>>(&self, seed: S) -> Result<S::Value, Error> {
+        seed.deserialize(self).map_err(|error| self.blame(error))
+    }
+
+    /// Records this node as the place of `error`, unless a node within it has failed.
+    fn blame(&self, error: Error) -> Error {
+        self.pass.fault.get_or_init(|| self.path.clone());
+        error
     }
 }
 
-impl<'a> Deserializer<'a> for Node<'a> {
+impl<'a> Deserializer<'a> for &Node<'a> {
     type Error = Error;
 
     fn deserialize_any<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -147,7 +174,8 @@ impl<'a> Deserializer<'a> for Node<'a> {
     ) -> Result<V::Value, Error> {
         match self.value {
             Value::Object(_) => visitor.visit_map(self.children(Some(fields))),
-            _ => self.deserialize_any(visitor),
+            Value::Array(_) => visitor.visit_seq(self.children(None)),
+            scalar => Err(invalid_type(scalar, &visitor)),
         }
     }
 
@@ -173,6 +201,19 @@ struct Children<'a> {
     current: Option<Node<'a>>,
 }
 
+impl<'a> Children<'a> {
+    /// Steps to the next child, and returns its name.
+    fn advance(&mut self) -> Option<&'a str> {
+        let (name, node) = self.rest.next()?;
+        self.current = Some(node);
+        Some(name)
+    }
+
+    fn current(&self) -> &Node<'a> {
+        self.current.as_ref().expect("serde asks for a key before its value")
+    }
+}
+
 impl<'a> SeqAccess<'a> for Children<'a> {
     type Error = Error;
 
@@ -180,7 +221,7 @@ impl<'a> SeqAccess<'a> for Children<'a> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, Error> {
-        self.rest.next().map(|(_, node)| node.read(seed)).transpose()
+        self.advance().map(|_| self.current().read(seed)).transpose()
     }
 }
 
@@ -191,15 +232,13 @@ impl<'a> MapAccess<'a> for Children<'a> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, Error> {
-        let Some((name, node)) = self.rest.next() else { return Ok(None) };
-        let key =
-            node.pass.watch(&node.path, seed.deserialize(StrDeserializer::<Error>::new(name)));
-        self.current = Some(node);
-        key.map(Some)
+        let Some(name) = self.advance() else { return Ok(None) };
+        let key = seed.deserialize(StrDeserializer::new(name));
+        key.map(Some).map_err(|error| self.current().blame(error))
     }
 
     fn next_value_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<S::Value, Error> {
-        self.current.take().expect("serde asks for a key before its value").read(seed)
+        self.current().read(seed)
     }
 }
 
