@@ -35,7 +35,7 @@ impl CurrentContext {
 }
 
 /// The place of a fault in a kubeconfig. The parser's own message quotes values and the lines around them.
-pub fn syntax_fault(error: &serde_saphyr::Error) -> String {
+pub fn syntax_fault(error: &findings::YamlError) -> String {
     let place = error.location().map(|at| format!("line {}, column {}: ", at.line(), at.column()));
     format!(
         "{}not valid YAML, or a field of the wrong type; check the indentation, which has no tabs",

@@ -9,9 +9,11 @@ mod gates;
 mod syntax;
 mod typed;
 mod unread;
+mod yaml;
 
 pub use collector::{Findings, Ignored, Refusals, is_misspelling};
 pub use gates::Gates;
-pub use syntax::{parse_yaml, syntax_error, without_last_mark};
+pub use syntax::{syntax_error, without_last_mark};
 pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};
+pub use yaml::{Yaml, YamlError, YamlNode, parse_yaml, parse_yaml_tree};

@@ -2,15 +2,13 @@
 
 use std::fmt::Display;
 
-/// Parses one document. The parser would refuse a block after more than 32 lines of comments if it kept them.
-pub fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, serde_saphyr::Error> {
-    serde_saphyr::from_str_with_options(text, serde_saphyr::options! { emit_comments: false })
-}
-
 /// The first line of a parser's error, since the others quote the file, which may hold keys; then the likely cause,
 /// if `text` has the marks of one that was copied from a web page.
 pub fn syntax_error(text: &str, error: impl Display) -> String {
-    let error = error.to_string();
+    explain(text, &error.to_string())
+}
+
+fn explain(text: &str, error: &str) -> String {
     if error.contains("multiple YAML documents") {
         return "it has several YAML documents; put each into a file of its own".to_owned();
     }

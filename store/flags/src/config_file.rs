@@ -4,12 +4,8 @@
 //! line for error messages.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-use findings::Findings;
-use serde::Deserialize;
-use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
-use serde_saphyr::Spanned;
+use findings::{Findings, Yaml, YamlError, YamlNode};
 
 use crate::flags::{self, Flag};
 
@@ -94,14 +90,13 @@ pub struct Contents {
 /// Parses the text of a file. Keys without a value count as not given. etcd reads the file with Go's
 /// `encoding/json`, so keys match in any letter case.
 pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
-    let root: Option<BTreeMap<String, Spanned<Node>>> =
-        findings::parse_yaml(text).map_err(|error| FileError::Yaml {
-            path: path.to_owned(),
-            reason: findings::syntax_error(text, error),
-        })?;
+    let root = parse(text).map_err(|error| FileError::Yaml {
+        path: path.to_owned(),
+        reason: findings::syntax_error(text, error),
+    })?;
     let mut contents = Contents::default();
-    for (key, node) in root.unwrap_or_default() {
-        let (line, name) = (node.defined.line(), key.to_ascii_lowercase());
+    for (key, node) in root {
+        let (line, name) = (node.line, key.to_ascii_lowercase());
         if let Some((_, keys)) = BLOCKS.iter().find(|(block, _)| *block == name) {
             contents.read_block(path, &key, keys, node);
         } else if OBSOLETE.contains(&name.as_str()) {
@@ -116,8 +111,8 @@ pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
 }
 
 impl Contents {
-    fn read_block(&mut self, path: &str, block: &str, keys: &[(&str, &str)], node: Spanned<Node>) {
-        let line = node.defined.line();
+    fn read_block(&mut self, path: &str, block: &str, keys: &[(&str, &str)], node: Located) {
+        let line = node.line;
         match node.value {
             Node::Null => {}
             Node::Map(map) => {
@@ -134,8 +129,8 @@ impl Contents {
         }
     }
 
-    fn add(&mut self, path: &str, flag: Option<&'static Flag>, key: String, node: Spanned<Node>) {
-        let line = node.defined.line();
+    fn add(&mut self, path: &str, flag: Option<&'static Flag>, key: String, node: Located) {
+        let line = node.line;
         let read = match flag {
             Some(flag) => entry(path, flag, key, line, node.value),
             None => Err(FileError::Unknown { path: path.to_owned(), key, line }),
@@ -170,73 +165,54 @@ enum Node {
     Null,
     Scalar(String),
     List(Vec<String>),
-    Map(BTreeMap<String, Spanned<Node>>),
+    Map(BTreeMap<String, Located>),
 }
 
-impl<'de> Deserialize<'de> for Node {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(NodeVisitor)
+/// A value with the line that defines it.
+#[derive(Debug)]
+struct Located {
+    value: Node,
+    line: u64,
+}
+
+fn parse(text: &str) -> Result<BTreeMap<String, Located>, YamlError> {
+    let root = findings::parse_yaml_tree(text)?;
+    match Node::from_yaml(&root)? {
+        Node::Null => Ok(BTreeMap::new()),
+        Node::Map(map) => Ok(map),
+        Node::Scalar(_) | Node::List(_) => Err(YamlError::at(&root, "expected mapping start")),
     }
 }
 
-struct NodeVisitor;
-
-impl<'de> Visitor<'de> for NodeVisitor {
-    type Value = Node;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value, a list of values or a map")
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<Node, E> {
-        Ok(Node::Scalar(value.to_string()))
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<Node, E> {
-        Ok(Node::Scalar(value.to_string()))
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<Node, E> {
-        Ok(Node::Scalar(value.to_string()))
-    }
-
-    fn visit_f64<E>(self, value: f64) -> Result<Node, E> {
-        Ok(Node::Scalar(value.to_string()))
-    }
-
-    fn visit_str<E>(self, value: &str) -> Result<Node, E> {
-        Ok(Node::Scalar(value.to_owned()))
-    }
-
-    fn visit_unit<E>(self) -> Result<Node, E> {
-        Ok(Node::Null)
-    }
-
-    fn visit_none<E>(self) -> Result<Node, E> {
-        Ok(Node::Null)
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Node, D::Error> {
-        Node::deserialize(deserializer)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Node, A::Error> {
-        let mut list = Vec::new();
-        while let Some(item) = items.next_element::<Node>()? {
-            match item {
-                Node::Scalar(text) => list.push(text),
-                _ => return Err(serde::de::Error::custom("a list holds plain values")),
+impl Node {
+    fn from_yaml(node: &YamlNode) -> Result<Self, YamlError> {
+        Ok(match &node.value {
+            Yaml::Null => Self::Null,
+            Yaml::Bool(value) => Self::Scalar(value.to_string()),
+            Yaml::Signed(value) => Self::Scalar(value.to_string()),
+            Yaml::Unsigned(value) => Self::Scalar(value.to_string()),
+            Yaml::Float(value) if value.is_finite() => Self::Scalar(value.to_string()),
+            Yaml::Float(_) => return Err(YamlError::at(node, "the number is not finite")),
+            Yaml::Text(text) => Self::Scalar(text.clone()),
+            Yaml::List(items) => {
+                let mut list = Vec::new();
+                for item in items {
+                    let Self::Scalar(text) = Self::from_yaml(item)? else {
+                        return Err(YamlError::at(item, "a list holds plain values"));
+                    };
+                    list.push(text);
+                }
+                Self::List(list)
             }
-        }
-        Ok(Node::List(list))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Node, A::Error> {
-        let mut map = BTreeMap::new();
-        while let Some((key, value)) = entries.next_entry::<String, Spanned<Node>>()? {
-            map.insert(key, value);
-        }
-        Ok(Node::Map(map))
+            Yaml::Map(entries) => {
+                let mut map = BTreeMap::new();
+                for (key, child) in entries {
+                    let value = Self::from_yaml(child)?;
+                    map.insert(key.clone(), Located { value, line: child.defined.line() });
+                }
+                Self::Map(map)
+            }
+        })
     }
 }
 
