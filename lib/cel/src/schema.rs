@@ -8,6 +8,8 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use base::order::Order as _;
+
 use crate::escape;
 use crate::types::{Library, Object, Type};
 
@@ -15,11 +17,14 @@ use crate::types::{Library, Object, Type};
 pub const MAX_REQUEST: u64 = 3 * 1024 * 1024;
 
 #[derive(Clone)]
-pub struct Schema(Arc<Node>);
+pub struct Schema {
+    node: Arc<Node>,
+    /// Outside the shared node, so that each use of a schema decides for itself.
+    nullable: bool,
+}
 
 struct Node {
     shape: Shape,
-    nullable: bool,
     /// Greatest number of characters, bytes, items or entries.
     max: u64,
 }
@@ -83,7 +88,7 @@ impl Field {
 
 impl Schema {
     fn new(shape: Shape, max: u64) -> Self {
-        Self(Arc::new(Node { shape, nullable: false, max }))
+        Self { node: Arc::new(Node { shape, max }), nullable: false }
     }
 
     /// Any JSON, as admission policies see objects.
@@ -175,26 +180,22 @@ impl Schema {
         Self::new(Shape::Open(name.map(Arc::from)), 0)
     }
 
-    /// The same, and null.
+    /// Also allows null. Clones of the schema are not affected.
     pub fn nullable(self) -> Self {
-        match Arc::try_unwrap(self.0) {
-            Ok(node) => Self(Arc::new(Node { nullable: true, ..node })),
-            // A schema that is used already stays as it is.
-            Err(node) => Self(node),
-        }
+        Self { nullable: true, ..self }
     }
 
     pub(crate) fn shape(&self) -> &Shape {
-        &self.0.shape
+        &self.node.shape
     }
 
     pub(crate) fn is_nullable(&self) -> bool {
-        self.0.nullable
+        self.nullable
     }
 
     /// Greatest number of characters, bytes, items or entries; 0 for numbers and the like.
     pub fn max(&self) -> u64 {
-        self.0.max
+        self.node.max
     }
 
     /// Bytes of the shortest JSON.
@@ -261,7 +262,7 @@ impl Fields {
     fn all(&self) -> &[Field] {
         self.resolved.get_or_init(|| {
             let mut fields = (self.resolve)();
-            fields.sort_by(|a, b| a.name.cmp(&b.name));
+            fields.order_by(|a, b| a.name.cmp(&b.name));
             fields
         })
     }
@@ -282,5 +283,17 @@ impl fmt::Debug for Schema {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The fields stay unresolved.
         write!(f, "{}", self.type_at("object"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shared_schema_becomes_nullable_for_one_use() {
+        let shared = Schema::string();
+        assert!(shared.clone().nullable().is_nullable());
+        assert!(!shared.is_nullable());
     }
 }
