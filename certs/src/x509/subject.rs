@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use base::order::Order;
 use rcgen::{DistinguishedName, DnType, DnValue};
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
@@ -111,7 +112,7 @@ impl Subject {
         let mut set: Vec<Attribute> =
             values.map(|value| Attribute::new(kind.clone(), value)).collect();
         // DER orders the elements of a set by their encodings.
-        set.sort_by_cached_key(|attribute| yasna::construct_der(|writer| attribute.write(writer)));
+        set.order_by_key(|attribute| yasna::construct_der(|writer| attribute.write(writer)));
         if !set.is_empty() {
             self.sets.push(set);
         }

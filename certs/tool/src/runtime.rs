@@ -1,6 +1,7 @@
 //! Running asynchronous code from synchronous commands.
 
 use std::future::Future;
+use std::pin::{Pin, pin};
 
 use anyhow::Context;
 
@@ -17,8 +18,19 @@ pub(crate) fn block_on_all<T>(
 }
 
 fn run<T>(
-    mut builder: tokio::runtime::Builder,
+    builder: tokio::runtime::Builder,
     future: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
-    builder.enable_all().build().context("cannot start the runtime")?.block_on(future)
+    let mut result = None;
+    drive(builder, pin!(async { result = Some(future.await) }))?;
+    result.expect("the future has completed")
+}
+
+/// Not generic, so that the runtime's schedulers are compiled once.
+fn drive(
+    mut builder: tokio::runtime::Builder,
+    future: Pin<&mut (dyn Future<Output = ()> + '_)>,
+) -> anyhow::Result<()> {
+    builder.enable_all().build().context("cannot start the runtime")?.block_on(future);
+    Ok(())
 }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use certs::{ClientConfigFiles, Protocol, TlsVersion, Trust};
 use regex::Regex;
 use rustls::ClientConfig;
@@ -73,7 +74,7 @@ pub(crate) fn describe() -> Value {
             .collect();
         (*name, json!({"description": description, "scanners": scanners}))
     });
-    json!(families.collect::<BTreeMap<_, _>>())
+    json!(families.collect_map())
 }
 
 /// Selection and settings of a scan.

@@ -64,7 +64,7 @@ impl App {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Failure> {
         let _permit = self.cpu_permits.acquire().await.expect("the semaphore is never closed");
-        let result = tokio::task::spawn_blocking(work).await;
+        let result = base::task::spawn_blocking(work).await;
         result.map_err(|_| Failure::internal("the request was interrupted"))
     }
 }

@@ -109,7 +109,7 @@ async fn answer(served: &Arc<Served>, request: Request) -> Response {
     };
     // Runs in its own task, so that it completes and is recorded even if the client disconnects.
     let (served, handle) = (Arc::clone(served), endpoint.handle);
-    match tokio::spawn(async move { handle(&served.app, call).await }).await {
+    match base::task::spawn_for_result(async move { handle(&served.app, call).await }).await {
         Ok(answer) => respond(answer),
         Err(_) => Failure::internal("the request was interrupted").into_response(),
     }

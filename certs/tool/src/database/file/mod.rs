@@ -35,7 +35,7 @@ impl FileDatabase {
         work: impl FnOnce(&mut Log) -> Result<T, DatabaseError> + Send + 'static,
     ) -> Result<T, DatabaseError> {
         let log = Arc::clone(&self.0);
-        let working = tokio::task::spawn_blocking(move || {
+        let working = base::task::spawn_blocking(move || {
             // After a panic the index may be inconsistent and is read again.
             let mut log = log.lock().unwrap_or_else(|poisoned| {
                 let mut log = poisoned.into_inner();

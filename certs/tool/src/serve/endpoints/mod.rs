@@ -90,7 +90,7 @@ fn database(app: &App) -> Result<&Arc<dyn Database>, Failure> {
 /// Reads the certificates of the server at `domain` on the blocking thread pool.
 async fn server_chain(domain: &str, ip: Option<&str>) -> Result<Vec<Certificate>, Failure> {
     let endpoint = crate::bundle::Endpoint::parse(domain, ip);
-    let fetching = tokio::task::spawn_blocking(move || crate::bundle::fetch_chain(&endpoint));
+    let fetching = base::task::spawn_blocking(move || crate::bundle::fetch_chain(&endpoint));
     let chain = fetching.await.map_err(|_| Failure::internal("the request was interrupted"))?;
     chain.map_err(|error| Failure::numbered(code::DIAL, format_args!("{error:#}")))
 }
