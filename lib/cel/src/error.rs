@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use base::order::Order;
+
 use crate::failure::Failure;
 use crate::syntax::parser::Fault;
 
@@ -40,7 +42,7 @@ impl Error {
     pub(crate) fn invalid(source: &str, faults: Vec<Fault>) -> Self {
         let mut issues: Vec<Issue> =
             faults.into_iter().map(|fault| Issue::new(source, fault)).collect();
-        issues.sort_by_key(|issue| (issue.line, issue.column));
+        issues.order_by_key(|issue| (issue.line, issue.column));
         Error::Invalid(issues)
     }
 }

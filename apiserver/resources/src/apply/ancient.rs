@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use base::order::Order;
+
 use super::entry::{Entry, Operation};
 
 /// Manager of the entries that old updates are folded into, one for each version.
@@ -18,7 +20,7 @@ pub(super) fn fold(entries: &mut Vec<Entry<'_>>) {
     if excess == 0 {
         return;
     }
-    entries.sort_by_cached_key(|entry| (is_update(entry), entry.time.clone(), entry.identifier()));
+    entries.order_by_key(|entry| (is_update(entry), entry.time.clone(), entry.identifier()));
     let start = entries.partition_point(|entry| !is_update(entry));
     // Position of the entry of each version that takes up the others.
     let mut oldest: BTreeMap<String, usize> = BTreeMap::new();

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use base::order::Order;
+
 use super::entry::{Entry, Operation};
 use objects::validation::quote;
 
@@ -22,7 +24,7 @@ struct Conflict {
 impl Conflicts {
     /// The conflicts with these entries, which have only the fields in conflict.
     pub(super) fn with(mut entries: Vec<Entry<'_>>) -> Self {
-        entries.sort_by_cached_key(Entry::identifier);
+        entries.order_by_key(Entry::identifier);
         let conflict = |entry: &Entry<'_>| Conflict {
             manager: manager_text(entry),
             paths: entry.fields.paths(),

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
@@ -53,7 +54,7 @@ fn for_each_part(resources: &[&Resource], foreign: &[Bytes], take: &mut dyn FnMu
     let first = document(&built_in);
     take(&first);
     let names = first["definitions"].as_object().into_iter().flat_map(Map::keys).cloned();
-    let mut known: BTreeSet<String> = names.collect();
+    let mut known: BTreeSet<String> = names.collect_set();
     drop(first);
     let mut take_new = |mut part: Value| {
         if let Some(definitions) = part["definitions"].as_object_mut() {
@@ -76,7 +77,7 @@ fn for_each_part(resources: &[&Resource], foreign: &[Bytes], take: &mut dyn FnMu
 }
 
 fn versions<'a>(resources: &[&'a Resource]) -> BTreeSet<(&'a str, &'a str)> {
-    resources.iter().map(|resource| (&*resource.group, &*resource.version)).collect()
+    resources.iter().map(|resource| (&*resource.group, &*resource.version)).collect_set()
 }
 
 fn document(resources: &[&Resource]) -> Value {

@@ -28,6 +28,14 @@ impl Resource {
         plural: &'static str,
         strategy: impl Strategy + 'static,
     ) -> Self {
+        Self::with_strategy(kind, plural, Arc::new(strategy))
+    }
+
+    fn with_strategy(
+        kind: &'static str,
+        plural: &'static str,
+        strategy: Arc<dyn Strategy>,
+    ) -> Self {
         Self {
             group: "".into(),
             version: "v1".into(),
@@ -52,7 +60,7 @@ impl Resource {
             expires: false,
             deprecation: None,
             storage_prefix: format!("/registry/{plural}").into(),
-            strategy: Arc::new(strategy),
+            strategy,
             conversion: None,
             list_kind: None,
             custom: None,

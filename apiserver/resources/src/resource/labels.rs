@@ -1,5 +1,6 @@
 //! Formatting of labels, selectors and containers in table cells.
 
+use base::order::Order;
 use serde_json::Value;
 
 use objects::fields::{at, items, map, text};
@@ -14,7 +15,7 @@ pub(super) fn format_labels(object: &Value, path: &str) -> String {
     };
     let mut pairs: Vec<(&str, &str)> =
         labels.iter().map(|(key, value)| (key.as_str(), value.as_str().unwrap_or(""))).collect();
-    pairs.sort_unstable();
+    pairs.order();
     let pairs: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     pairs.join(",")
 }

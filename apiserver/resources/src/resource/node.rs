@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::age::age;
@@ -130,7 +131,7 @@ fn validate_spec(node: &Value) -> Vec<FieldError> {
             ));
         }
     }
-    let families: BTreeSet<bool> = cidrs.iter().map(|cidr| cidr.contains(':')).collect();
+    let families: BTreeSet<bool> = cidrs.iter().map(|cidr| cidr.contains(':')).collect_set();
     if cidrs.len() > 2 || (cidrs.len() == 2 && families.len() != 2) {
         errors.push(FieldError::invalid(
             "spec.podCIDRs",
@@ -285,7 +286,7 @@ fn roles(node: &Value) -> String {
             None => None,
         })
         .filter(|role| !role.is_empty())
-        .collect();
+        .collect_set();
     if roles.is_empty() {
         return NONE.to_owned();
     }

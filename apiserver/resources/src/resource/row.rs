@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::cell::Cell;
@@ -193,7 +194,7 @@ impl Resource {
 
 /// Each error once, without those that are known.
 fn distinct(mut errors: Vec<FieldError>, known: Vec<FieldError>) -> Vec<FieldError> {
-    let mut seen: BTreeSet<String> = known.iter().map(ToString::to_string).collect();
+    let mut seen: BTreeSet<String> = known.iter().map(ToString::to_string).collect_set();
     errors.retain(|error| seen.insert(error.to_string()));
     errors
 }

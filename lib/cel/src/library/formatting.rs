@@ -4,6 +4,8 @@
 //! the version that Kubernetes uses, which groups the digits of `%f` and writes powers with raised
 //! digits.
 
+use base::order::Order;
+
 use crate::failure::Failure;
 use crate::value::{Map, Outcome, Room, Value, shown_double};
 
@@ -252,7 +254,7 @@ fn shown_map(map: &Map, room: &mut Room) -> Result<String, Failure> {
         let value = literal(&map.get(&key).unwrap_or(Ok(Value::Null))?, room)?;
         entries.push(format!("{}:{value}", literal(&key.into_value(), room)?));
     }
-    entries.sort();
+    entries.order();
     Ok(format!("{{{}}}", entries.join(", ")))
 }
 

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use base::order::Order;
+
 /// Position of a node in its tree.
 pub type Id = u32;
 
@@ -129,7 +131,7 @@ impl Tree {
         let (mut level, mut height) = (vec![self.root], 0);
         while !level.is_empty() {
             level = level.iter().flat_map(|id| self.expr(*id).children()).collect();
-            level.sort_unstable();
+            level.order();
             level.dedup();
             height += 1;
         }

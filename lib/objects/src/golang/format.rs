@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 /// A value as Go prints its maps and slices (`map[spec:map[replicas:3]]`), keys in order.
@@ -15,7 +16,7 @@ pub fn format(value: &Value) -> String {
             format!("[{}]", items.join(" "))
         }
         Value::Object(fields) => {
-            let sorted: BTreeMap<_, _> = fields.iter().collect();
+            let sorted: BTreeMap<_, _> = fields.iter().collect_map();
             let fields: Vec<_> =
                 sorted.into_iter().map(|(key, value)| format!("{key}:{}", format(value))).collect();
             format!("map[{}]", fields.join(" "))

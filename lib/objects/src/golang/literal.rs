@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use crate::validation::quote;
@@ -17,7 +18,7 @@ pub fn literal(value: &Value) -> String {
             format!("{}{{{}}}", type_name(value), items.join(", "))
         }
         Value::Object(fields) => {
-            let sorted: BTreeMap<_, _> = fields.iter().collect();
+            let sorted: BTreeMap<_, _> = fields.iter().collect_map();
             let fields: Vec<_> = sorted
                 .into_iter()
                 .map(|(key, value)| format!("{}:{}", quote(key), literal(value)))

@@ -1,5 +1,6 @@
 //! The charge of one write to one quota.
 
+use base::order::Order;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -90,6 +91,6 @@ fn unspecified(pod: &Value, limit: &str) -> Option<String> {
         .filter(|container| amount(&container["resources"], kind, name).is_none())
         .map(|container| text(container, "name"))
         .collect();
-    open.sort_unstable();
+    open.order();
     (!open.is_empty()).then(|| format!("{limit} for: {}", open.join(",")))
 }

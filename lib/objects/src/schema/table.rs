@@ -18,6 +18,8 @@
 
 use std::sync::OnceLock;
 
+use base::order::Order;
+
 use super::types::{
     Default, Field, Kind, ListType, MergeStrategy, Numbers, Presence, Schema, Type,
 };
@@ -83,7 +85,7 @@ fn index() -> Table {
     let mut kinds = Vec::new();
     let mut definitions: Vec<&str> =
         kubernetes::SCHEMA.into_iter().flat_map(|text| text.split("\n# ").skip(1)).collect();
-    definitions.sort_by_key(|definition| definition.split([' ', '\n']).next());
+    definitions.order_by_key(|definition| definition.split([' ', '\n']).next());
     for definition in definitions {
         let (heading, body) = definition.split_once('\n').unwrap_or((definition, ""));
         let mut words = heading.split(' ');
@@ -94,7 +96,7 @@ fn index() -> Table {
         );
         entries.push(Entry { name, heading, body, schema: OnceLock::new() });
     }
-    kinds.sort_unstable();
+    kinds.order();
     kinds.shrink_to_fit();
     entries.shrink_to_fit();
     Table { entries, kinds }
@@ -117,18 +119,18 @@ impl Entry {
             let package = self.name.rsplit_once('.').expect(MALFORMED).0;
             let mut fields: Vec<Field> =
                 self.body.lines().map(|line| parse_field(line, package)).collect();
-            fields.sort_unstable_by_key(|field| field.name);
+            fields.order_by_key(|field| field.name);
             let mut by_number: Vec<_> = (0..)
                 .zip(&fields)
                 .filter(|(_, field)| !field.numbers.is_empty())
                 .map(|(index, field)| (field.numbers, index))
                 .collect();
-            by_number.sort_unstable();
+            by_number.order();
             let by_name = fields.iter().map(|field| field.name).zip(0..).collect();
             let field = |index: &u16| &fields[usize::from(*index)];
             let mut initialized: Vec<u16> =
                 (0..).take(fields.len()).filter(|index| field(index).is_initialized()).collect();
-            initialized.sort_by_key(|index| field(index).is_conditional());
+            initialized.order_by_key(|index| field(index).is_conditional());
             Box::new(Schema {
                 name: self.name,
                 kinds: heading_kinds(self.heading).collect(),

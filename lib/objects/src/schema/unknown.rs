@@ -1,5 +1,6 @@
 //! Detection and removal of unknown fields.
 
+use base::order::Order;
 use serde_json::Value;
 
 use super::types::{Schema, Type};
@@ -18,7 +19,7 @@ impl Schema {
         find_in_object(self, object, &mut String::new(), &mut unknown);
         let mut unknown = unknown.into_vec();
         // Upstream has the order of the body, which begins with the metadata.
-        unknown.sort_by_key(|path| !path.starts_with("metadata."));
+        unknown.order_by_key(|path| !path.starts_with("metadata."));
         unknown
     }
 

@@ -68,6 +68,8 @@ pub struct FieldError {
     pub detail: String,
 }
 
+// Validation calls the constructors in hundreds of places that a valid object never reaches. `cold` keeps them from
+// being inlined there.
 impl FieldError {
     pub fn new(
         reason: FieldErrorReason,
@@ -78,10 +80,12 @@ impl FieldError {
         Self { reason, field: field.into(), value, detail: detail.into() }
     }
 
+    #[cold]
     pub fn required(field: impl Into<String>, detail: impl Into<String>) -> Self {
         Self::new(FieldErrorReason::Required, field, None, detail)
     }
 
+    #[cold]
     pub fn invalid(
         field: impl Into<String>,
         value: impl Into<Value>,
@@ -96,6 +100,7 @@ impl FieldError {
     }
 
     /// For an invalid combination of values, of which none is shown.
+    #[cold]
     pub fn invalid_whole(field: impl Into<String>, detail: impl Into<String>) -> Self {
         Self::new(FieldErrorReason::Invalid, field, None, detail)
     }
@@ -109,33 +114,42 @@ impl FieldError {
         }
     }
 
+    #[cold]
     pub fn forbidden(field: impl Into<String>, detail: impl Into<String>) -> Self {
         Self::new(FieldErrorReason::Forbidden, field, None, detail)
     }
 
+    #[cold]
     pub fn duplicate(field: impl Into<String>, value: impl Into<Value>) -> Self {
         Self::new(FieldErrorReason::Duplicate, field, Some(value.into()), "")
     }
 
+    #[cold]
     pub fn not_found(field: impl Into<String>, value: impl Into<Value>) -> Self {
         Self::new(FieldErrorReason::NotFound, field, Some(value.into()), "")
     }
 
     /// Prints the supported values in the order given: upstream sorts those of some fields only.
+    #[cold]
     pub fn not_supported(
         field: impl Into<String>,
         value: impl Into<Value>,
         supported: &[&str],
     ) -> Self {
+        Self::listing_supported(field.into(), value.into(), supported)
+    }
+
+    fn listing_supported(field: String, value: Value, supported: &[&str]) -> Self {
         let names: Vec<String> = supported.iter().map(|name| quote(name)).collect();
         let detail = if names.is_empty() {
             String::new()
         } else {
             format!("supported values: {}", names.join(", "))
         };
-        Self::new(FieldErrorReason::NotSupported, field, Some(value.into()), detail)
+        Self::new(FieldErrorReason::NotSupported, field, Some(value), detail)
     }
 
+    #[cold]
     pub fn too_long(field: impl Into<String>, limit: usize) -> Self {
         Self::new(
             FieldErrorReason::TooLong,
@@ -145,6 +159,7 @@ impl FieldError {
         )
     }
 
+    #[cold]
     pub fn too_many(field: impl Into<String>, actual: usize, limit: usize) -> Self {
         Self::new(
             FieldErrorReason::TooMany,

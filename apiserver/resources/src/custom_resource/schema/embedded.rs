@@ -1,6 +1,7 @@
 //! Metadata of a resource, and of the resources embedded in it (`x-kubernetes-embedded-resource`).
 //! It has the types of built-in kinds.
 
+use base::order::Order;
 use serde_json::Value;
 
 use super::types::{Path, Schema, Step};
@@ -30,7 +31,7 @@ impl Schema {
     pub fn fit_embedded(&self, value: &mut Value) -> Result<Vec<String>, MetadataError> {
         let mut unknown = Vec::new();
         self.fit_embedded_at(value, &mut Path::default(), &mut unknown)?;
-        unknown.sort_unstable();
+        unknown.order();
         Ok(unknown)
     }
 

@@ -1,5 +1,6 @@
 //! Removal of fields that the schema does not have.
 
+use base::order::Order;
 use objects::bounds::Paths;
 use serde_json::Value;
 
@@ -14,7 +15,7 @@ impl Schema {
         let mut unknown = Paths::default();
         prune(resource, Some(self), true, &mut Path::default(), &mut unknown);
         let mut unknown = unknown.into_vec();
-        unknown.sort_unstable();
+        unknown.order();
         unknown
     }
 

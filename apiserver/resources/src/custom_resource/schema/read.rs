@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
 use serde_json::{Map, Value};
 
 use super::share::Shared;
@@ -42,7 +43,7 @@ fn read(json: &Value, in_open: bool, shared: &mut Shared) -> Schema {
             (name.as_str().into(), shared.share(property))
         })
         .collect();
-    properties.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+    properties.order_by(|(a, _), (b, _)| a.cmp(b));
     let limits = limits(json, kind, shared);
     Schema {
         kind,

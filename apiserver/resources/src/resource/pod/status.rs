@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use crate::resource::checks;
@@ -50,7 +51,7 @@ pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
         }
     }
     let claims: BTreeSet<_> =
-        items(pod, "spec.resourceClaims").iter().map(|claim| text(claim, "name")).collect();
+        items(pod, "spec.resourceClaims").iter().map(|claim| text(claim, "name")).collect_set();
     let mut seen = BTreeSet::new();
     for (claim, path) in values::each(pod, "status.resourceClaimStatuses", "") {
         errors.extend(checks::unique(&mut seen, format!("{path}.name"), text(claim, "name")));

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::{Map, Value};
 
 use super::super::pod_spec::{APP_ARMOR, MIRROR};
@@ -121,7 +122,7 @@ fn changed_fields(pod: &Value, old: &Value, is_gated: bool) -> Vec<String> {
         if is_gated { gated::without_node_choice(&spec) } else { spec }
     };
     let (new, before) = (spec(pod), spec(old));
-    let fields: BTreeSet<&String> = new.keys().chain(before.keys()).collect();
+    let fields: BTreeSet<&String> = new.keys().chain(before.keys()).collect_set();
     fields
         .into_iter()
         .filter_map(|field| {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::profiles::{app_armor, seccomp};
@@ -68,7 +69,7 @@ pub(super) fn added_capabilities(subject: &Subject<'_>, allowed: &[&str]) -> Opt
     };
     let who = subject.containers_that(|container| !added(container).is_empty())?;
     let which: BTreeSet<String> =
-        subject.containers.iter().flat_map(|container| added(container)).collect();
+        subject.containers.iter().flat_map(|container| added(container)).collect_set();
     let which = quote(which.iter().map(String::as_str));
     Some(format!("{who} must not include {which} in securityContext.capabilities.add"))
 }
@@ -95,12 +96,12 @@ fn host_paths(subject: &Subject<'_>, _: u32) -> Option<Violation> {
 fn host_ports(subject: &Subject<'_>, _: u32) -> Option<Violation> {
     let ports = |container: &Value| -> BTreeSet<String> {
         let ports = items(container, "ports").iter().map(|port| number(port, "hostPort"));
-        ports.filter(|port| *port != 0).map(|port| port.to_string()).collect()
+        ports.filter(|port| *port != 0).map(|port| port.to_string()).collect_set()
     };
     let who = subject.containers_that(|container| !ports(container).is_empty())?;
     let count = subject.containers.iter().filter(|container| !ports(container).is_empty()).count();
     let ports: BTreeSet<String> =
-        subject.containers.iter().flat_map(|container| ports(container)).collect();
+        subject.containers.iter().flat_map(|container| ports(container)).collect_set();
     let list: Vec<&str> = ports.iter().map(String::as_str).collect();
     let word = plural("hostPort", ports.len());
     violation("hostPort", format!("{who} {} {word} {}", uses(count), list.join(", ")))
@@ -123,12 +124,12 @@ fn probe_hosts(subject: &Subject<'_>, _: u32) -> Option<Violation> {
         hosts.filter(|host| !host.is_empty()).collect()
     };
     let containers = subject.containers.iter().filter(|container| !hosts(container).is_empty());
-    let names: BTreeSet<&str> = containers.map(|container| text(container, "name")).collect();
+    let names: BTreeSet<&str> = containers.map(|container| text(container, "name")).collect_set();
     if names.is_empty() {
         return None;
     }
     let hosts: BTreeSet<String> =
-        subject.containers.iter().flat_map(|container| hosts(container)).collect();
+        subject.containers.iter().flat_map(|container| hosts(container)).collect_set();
     let names: Vec<&str> = names.into_iter().collect();
     let hosts: Vec<&str> = hosts.iter().map(String::as_str).collect();
     let who = named("container", &names);
@@ -169,7 +170,7 @@ fn se_linux(subject: &Subject<'_>, version: u32) -> Option<Violation> {
     let holders = std::iter::once(subject.spec).chain(subject.containers.iter().copied());
     let options: Vec<&Value> =
         holders.filter_map(|holder| at(holder, "securityContext.seLinuxOptions")).collect();
-    let types: BTreeSet<&str> = options.iter().map(|options| text(options, "type")).collect();
+    let types: BTreeSet<&str> = options.iter().map(|options| text(options, "type")).collect_set();
     let types: Vec<&str> = types.into_iter().filter(|kind| !is_allowed(kind)).collect();
     let mut faults = Vec::new();
     if !types.is_empty() {

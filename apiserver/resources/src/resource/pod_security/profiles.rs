@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::Violation;
@@ -69,7 +70,7 @@ pub(super) fn loose_seccomp(subject: &Subject<'_>) -> Option<Violation> {
 fn seccomp_annotations(subject: &Subject<'_>) -> Option<Violation> {
     let of_containers =
         subject.containers.iter().map(|container| format!("{SECCOMP}{}", text(container, "name")));
-    let keys: BTreeSet<String> = of_containers.chain([SECCOMP_POD.to_owned()]).collect();
+    let keys: BTreeSet<String> = of_containers.chain([SECCOMP_POD.to_owned()]).collect_set();
     let annotations = map(subject.pod, "metadata.annotations")?;
     let is_bad = |value: &str| {
         !matches!(value, "runtime/default" | "docker/default") && !value.starts_with("localhost/")

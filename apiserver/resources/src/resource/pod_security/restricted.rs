@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::baseline::{added_capabilities, masked_proc};
@@ -88,7 +89,7 @@ fn volumes(subject: &Subject<'_>, _: u32) -> Option<Violation> {
         let mut kinds = fields.filter(|(field, value)| *field != "name" && !value.is_null());
         kinds.next().map_or_else(|| "unknown".to_owned(), |(field, _)| field.clone())
     };
-    let kinds: BTreeSet<String> = bad.iter().map(kind).collect();
+    let kinds: BTreeSet<String> = bad.iter().map(kind).collect_set();
     let kinds: Vec<&str> = kinds.iter().map(String::as_str).collect();
     violation(
         "restricted volume types",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::context::Context;
@@ -123,7 +124,7 @@ fn names_of<'a>(context: &Context<'a>, lists: &[&str]) -> BTreeSet<&'a str> {
         .iter()
         .flat_map(|list| items(spec, list))
         .map(|container| text(container, "name"))
-        .collect()
+        .collect_set()
 }
 
 /// Validates what all containers share.

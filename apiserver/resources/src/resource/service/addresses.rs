@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use base::order::CollectOrdered;
 use serde_json::{Value, json};
 
 use super::traits::{is_headless, uses_cluster_ip};
@@ -99,7 +100,7 @@ fn validate_addresses(service: &Value, ips: &[Value]) -> Vec<FieldError> {
     if is_malformed || is_headless(service) {
         return errors;
     }
-    let families: BTreeSet<_> = ips.iter().map(family).collect();
+    let families: BTreeSet<_> = ips.iter().map(family).collect_set();
     if ips.len() > 1 && (ips.len() != 2 || families.len() != 2) {
         let detail = "may specify no more than one IP for each IP family";
         errors.push(FieldError::invalid(PLURAL, ips, detail));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::super::Column;
@@ -69,7 +70,7 @@ fn balancer_addresses(service: &Value) -> Vec<&str> {
             ip => ip,
         })
         .filter(|address| !address.is_empty())
-        .collect();
+        .collect_set();
     addresses.into_iter().collect()
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::{Map, Value, json};
 
 use super::addresses;
@@ -71,7 +72,7 @@ fn keep_node_ports(service: &mut Value, old: &Value) {
 
 fn node_ports(service: &Value) -> BTreeSet<i64> {
     let ports = items(service, "spec.ports").iter().map(|port| number(port, "nodePort"));
-    ports.filter(|port| *port != 0).collect()
+    ports.filter(|port| *port != 0).collect_set()
 }
 
 /// Drops values that only the old type used, unless the client changed them too: those are refused

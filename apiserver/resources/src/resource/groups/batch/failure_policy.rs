@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use crate::resource::checks;
@@ -22,8 +23,10 @@ pub(super) fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
     let path = format!("{path}.podFailurePolicy.rules");
     errors.extend(checks::max_items(&path, rules.len(), MAX_RULES));
     let lists = ["template.spec.containers", "template.spec.initContainers"].into_iter();
-    let containers: BTreeSet<&str> =
-        lists.flat_map(|list| items(spec, list)).map(|container| text(container, "name")).collect();
+    let containers: BTreeSet<&str> = lists
+        .flat_map(|list| items(spec, list))
+        .map(|container| text(container, "name"))
+        .collect_set();
     for (index, rule) in rules.iter().enumerate() {
         let path = format!("{path}[{index}]");
         errors.extend(validate_action(spec, rule, format!("{path}.action")));

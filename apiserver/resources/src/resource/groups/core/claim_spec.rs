@@ -1,5 +1,6 @@
 //! Spec of a PersistentVolumeClaim, also in the claim templates of StatefulSets.
 
+use base::order::Order;
 use serde_json::{Value, json};
 
 use crate::resource::checks;
@@ -118,7 +119,7 @@ pub fn changed(spec: &Value, old: &Value, may_change: &[&str]) -> Vec<String> {
     };
     let mut all = fields(spec);
     all.extend(fields(old));
-    all.sort_unstable();
+    all.order();
     all.dedup();
     let null = Value::Null;
     all.iter()

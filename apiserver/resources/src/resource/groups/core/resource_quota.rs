@@ -1,5 +1,6 @@
 //! ResourceQuota.
 
+use base::order::Order;
 use serde_json::{Value, json};
 
 use super::{quota_scopes, resource_names};
@@ -30,7 +31,7 @@ fn used(quota: &Value, limits: bool) -> String {
     };
     let mut names: Vec<&String> =
         map(quota, "status.hard").into_iter().flat_map(|hard| hard.keys()).collect();
-    names.sort_unstable();
+    names.order();
     names
         .into_iter()
         .filter(|name| name.starts_with("limits") == limits)
@@ -59,7 +60,7 @@ impl Strategy for QuotaStrategy {
         let sorted = |quota: &Value| {
             let mut scopes: Vec<String> =
                 items(quota, "spec.scopes").iter().map(Value::to_string).collect();
-            scopes.sort_unstable();
+            scopes.order();
             scopes.dedup();
             scopes
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::{Value, json};
 
 use super::{GROUP, ingress_rules};
@@ -86,7 +87,7 @@ const BALANCERS: &str = "status.loadBalancer.ingress";
 
 fn validate_status(ingress: &Value, old: &Value) -> Vec<FieldError> {
     let known: BTreeSet<&str> =
-        items(old, BALANCERS).iter().map(|balancer| text(balancer, "ip")).collect();
+        items(old, BALANCERS).iter().map(|balancer| text(balancer, "ip")).collect_set();
     let mut errors = Vec::new();
     for (index, balancer) in items(ingress, BALANCERS).iter().enumerate() {
         let path = |field: &str| format!("{BALANCERS}[{index}].{field}");
@@ -120,7 +121,7 @@ fn addresses(ingress: &Value) -> Value {
         "" => text(balancer, "hostname"),
         address => address,
     });
-    let addresses: BTreeSet<&str> = addresses.filter(|address| !address.is_empty()).collect();
+    let addresses: BTreeSet<&str> = addresses.filter(|address| !address.is_empty()).collect_set();
     addresses.into_iter().collect::<Vec<_>>().join(",").into()
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde_json::Value;
 
 use super::device_claim::{UNKNOWN_REQUEST, request_names, validate_references};
@@ -74,7 +75,7 @@ fn validate_reports(claim: &Value, old: &Value) -> Vec<FieldError> {
     let known = items(claim, "status.allocation.devices.results")
         .iter()
         .chain(items(old, "status.devices"));
-    let known: BTreeSet<String> = known.map(id).collect();
+    let known: BTreeSet<String> = known.map(id).collect_set();
     let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
     for (device, path) in values::each(claim, "status.devices", "") {
         if !known.contains(&id(device)) {

@@ -16,6 +16,7 @@ mod structure;
 mod tests;
 mod v1beta1;
 
+use base::order::Order;
 use serde_json::Value;
 
 use crate::custom_resource::status::is_true;
@@ -59,7 +60,7 @@ fn versions(definition: &Value) -> Value {
             format!("{}{storage}", text(version, "name"))
         })
         .collect();
-    names.sort_unstable();
+    names.order();
     names.join(",").into()
 }
 

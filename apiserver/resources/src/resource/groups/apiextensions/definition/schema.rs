@@ -1,5 +1,6 @@
 //! Validation of one schema of a definition, and warnings about it.
 
+use base::order::Order;
 use serde_json::{Map, Value};
 
 use super::{defaults, keywords, structure};
@@ -76,7 +77,7 @@ pub(super) fn warnings(definition: &Value) -> Vec<String> {
             }
         });
     }
-    sets.sort_unstable();
+    sets.order();
     formats.extend(sets);
     formats.dedup();
     formats

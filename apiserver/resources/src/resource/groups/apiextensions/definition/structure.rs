@@ -1,6 +1,7 @@
 //! Check that a schema is structural: each field has a type outside of `allOf`, `anyOf`, `oneOf` and
 //! `not`, and those only restrict its value. Only then it is known what to prune.
 
+use base::order::Order;
 use serde_json::{Map, Value, json};
 
 use crate::regular_expression;
@@ -48,7 +49,7 @@ pub(super) fn check(schema: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     check_node(schema, Level::Root, path, &mut errors);
     check_counterparts(schema, Some(schema), path, path, &mut errors);
-    errors.sort_by_cached_key(ToString::to_string);
+    errors.order_by_key(ToString::to_string);
     errors
 }
 
