@@ -1,10 +1,16 @@
-//! The changes of the API for a node that is stopped or removed.
+//! The readiness of a Node, and the changes of the API for a node that is stopped or removed.
 
-use client::light::Pod;
+use client::light::{Node, Pod};
 use kube::api::{Api, ListParams};
 use kubelet_lite::pod::time::Time;
 use kubelet_lite::rest::{self, PatchKind};
 use serde_json::{Value, json};
+
+/// True once the Node is Ready and has lost the taints that keep pods away from one that is not.
+pub fn node_is_ready(node: &Node) -> bool {
+    let taints = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+    node.is_ready() && node.spec.taints.iter().all(|own| taints.iter().all(|key| own.key != *key))
+}
 
 /// The Node goes first, so that no pod is made for it again. Its pods would otherwise wait for their collector.
 pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use dns::standalone::{Error, Standalone};
-use run::host::signals::{Signals, StopSignal};
+use run_process::host::signals::{Signals, StopSignal};
 use tokio::signal::unix::{SignalKind, signal};
 
 #[derive(Debug, clap::Args)]
@@ -31,7 +31,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
         println!("{}", dns::plugins().join("\n"));
         return Ok(());
     }
-    run::host::runtime::block_on(serve(options))
+    run_process::host::runtime::block_on(serve(options))
 }
 
 async fn serve(options: &Options) -> anyhow::Result<()> {

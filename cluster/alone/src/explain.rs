@@ -16,7 +16,7 @@ use local::choice::{
     ANNOUNCEMENT, CLUSTER_VARIABLE, Chosen, ClusterChoice, Intent, Places, Reason, variable,
 };
 use local::output::OutputFlag;
-use run::host::runtime::block_on;
+use run_process::host::runtime::block_on;
 use scheduler::verdict::Verdict;
 use settings::flags::object_name;
 use settings::scheduler::SchedulerSettings;

@@ -11,7 +11,7 @@ use local::node_name::host_name;
 use network::overlay::{SubnetEnv, Underlay};
 use pod_network::kubernetes::Cluster;
 use pod_network::{Config, Role};
-use run::host::signals::Signals;
+use run_process::host::signals::Signals;
 use serde_json::json;
 use settings::api::etcd::EtcdOptions;
 use tokio_util::sync::CancellationToken;
@@ -70,7 +70,7 @@ pub struct Options {
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
     anyhow::ensure!(
-        run::host::rootless::is_root(),
+        run_process::host::rootless::is_root(),
         "routes and interfaces need root: run it with sudo"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

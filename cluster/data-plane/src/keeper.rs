@@ -11,17 +11,16 @@ use std::sync::Arc;
 use anyhow::{Context, anyhow};
 use network::handover::Sockets;
 use proxy::LocalDns;
+use run_process::host::socket;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::messages::{self, Orders, State, Update};
-use super::paths;
 use super::peers::Legacy;
 use super::process::COMMAND;
 use super::relay::Relay;
-use crate::host::socket;
 
 /// The supervisor's name of the part.
 pub const PART: &str = "data-plane";
@@ -59,7 +58,7 @@ impl Keeper {
     }
 
     async fn serve(&self, stop: &CancellationToken) -> anyhow::Result<()> {
-        let path = paths::of_node(&self.runtime_dir);
+        let path = local::data_plane::node_socket(&self.runtime_dir);
         let (listener, _file) = socket::listen(&path)
             .with_context(|| format!("cannot listen on {}", path.display()))?;
         tokio::select! {

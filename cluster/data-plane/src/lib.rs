@@ -17,14 +17,11 @@ mod link;
 mod log;
 mod messages;
 mod parts;
-mod paths;
 mod peers;
 mod process;
 mod relay;
 
-pub use self::log::TARGET as LOG_TARGET;
 pub use self::messages::User;
 pub use self::parts::{Dns, Plan};
-pub use self::paths::sockets;
 pub use self::peers::{Legacy, await_orphans, end, end_unless_known_to, of_stopped_nodes};
 pub use self::process::{COMMAND, run};

@@ -15,6 +15,7 @@ use hyper_util::rt::TokioIo;
 use kube::client::Body;
 use objects::Identity;
 use proxy::policy::Gate;
+use run_process::host::socket;
 use tokio::net::UnixStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -22,8 +23,6 @@ use tower::BoxError;
 
 use super::log::Line;
 use super::messages::{LOG, ORIGIN, POLICIES, USER_HEADER, User};
-use super::paths;
-use crate::host::socket;
 
 /// Time between attempts to reach the node's process.
 pub const PAUSE: Duration = Duration::from_millis(200);
@@ -36,7 +35,7 @@ pub struct Link(Arc<Path>);
 
 impl Link {
     pub fn new(runtime_dir: &Path) -> Self {
-        Self(paths::of_node(runtime_dir).into())
+        Self(local::data_plane::node_socket(runtime_dir).into())
     }
 
     /// Its requests wait for the node's process, so that a cache has no back-off to sit out when that returns.

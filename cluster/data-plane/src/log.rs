@@ -4,6 +4,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use run_process::built_in::log::{PartLogs, part_of};
+use run_process::logging::DATA_PLANE_TARGET;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tracing::span::{Attributes, Id};
@@ -17,10 +19,7 @@ use tracing_subscriber::{EnvFilter, Layer};
 
 use super::keeper::PART;
 use super::link::Link;
-use crate::built_in::log::{PartLogs, part_of};
 
-/// The target of these lines in the node's process. They have passed the filter already.
-pub const TARGET: &str = "data_plane";
 /// Lines that wait for the node's process. Further ones are counted.
 const MAX_LINES: usize = 1024;
 const MAX_LINE_CHARS: usize = 4096;
@@ -41,11 +40,11 @@ impl Line {
         let Self { level, part, text } = self;
         let _part = tracing::error_span!(parent: None, "part", name = %part).entered();
         match level.parse().unwrap_or(Level::INFO) {
-            Level::ERROR => tracing::error!(target: TARGET, "{text}"),
-            Level::WARN => tracing::warn!(target: TARGET, "{text}"),
-            Level::INFO => tracing::info!(target: TARGET, "{text}"),
-            Level::DEBUG => tracing::debug!(target: TARGET, "{text}"),
-            Level::TRACE => tracing::trace!(target: TARGET, "{text}"),
+            Level::ERROR => tracing::error!(target: DATA_PLANE_TARGET, "{text}"),
+            Level::WARN => tracing::warn!(target: DATA_PLANE_TARGET, "{text}"),
+            Level::INFO => tracing::info!(target: DATA_PLANE_TARGET, "{text}"),
+            Level::DEBUG => tracing::debug!(target: DATA_PLANE_TARGET, "{text}"),
+            Level::TRACE => tracing::trace!(target: DATA_PLANE_TARGET, "{text}"),
         }
     }
 }

@@ -7,6 +7,8 @@ use dns::addon::{Publication, State};
 use kubelet_lite::built_in::Port;
 use network::handover::Sockets;
 use proxy::Embedding;
+use run_process::built_in::{Board, DNS, EDGE, Report};
+use run_process::supervisor::Stage;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -14,8 +16,6 @@ use super::keeper::{Keeper, PART};
 use super::messages::{DnsOrders, Orders, User};
 use super::peers::Legacy;
 use super::relay::Relay;
-use crate::built_in::{Board, DNS, EDGE, Report};
-use crate::supervisor::Stage;
 
 /// The work of a node's data plane.
 pub struct Plan {
@@ -56,7 +56,7 @@ impl Plan {
             node_name,
             bridge: embedding.names.bridge(),
             is_rootless: network::node_netns::is_separate(),
-            log_filter: crate::logging::filter(),
+            log_filter: run_process::logging::filter(),
             dns: dns.as_ref().map(|dns| DnsOrders {
                 address,
                 domain: dns.domain.clone(),

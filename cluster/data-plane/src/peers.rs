@@ -14,12 +14,11 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::getsockopt;
 use nix::sys::socket::sockopt::PeerCredentials;
+use run_process::host::socket;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 use super::messages::{State, receive};
-use super::paths;
 use super::process::{COMMAND, PROBE};
-use crate::host::socket;
 
 /// Time for a data plane to tell its state, and to end in order. After it, it is killed.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -101,7 +100,7 @@ pub async fn end(runtime_dir: &Path) -> Vec<i32> {
 /// Ends all data planes before the start of a release that has none, and needs their ports. Blocking.
 pub fn end_unless_known_to(binary: &Path, runtime_dir: &Path) {
     let probe = || local::process::output(&mut local::process::coracle(binary, &[COMMAND, PROBE]));
-    if !paths::sockets(runtime_dir).is_empty() && probe().is_err() {
+    if !local::data_plane::sockets(runtime_dir).is_empty() && probe().is_err() {
         end_all(runtime_dir);
     }
 }
@@ -112,7 +111,7 @@ pub async fn await_orphans(runtime_dir: &Path) {
     let Ok(directory) = std::path::absolute(runtime_dir) else { return };
     let has_orphan = || runtime_directories().contains(&directory);
     let ended = async {
-        while paths::sockets(runtime_dir).is_empty() && has_orphan() {
+        while local::data_plane::sockets(runtime_dir).is_empty() && has_orphan() {
             tokio::time::sleep(super::link::PAUSE).await;
         }
     };
@@ -153,7 +152,7 @@ impl Process {
                 None
             }
         };
-        paths::sockets(runtime_dir).into_iter().filter_map(open).collect()
+        local::data_plane::sockets(runtime_dir).into_iter().filter_map(open).collect()
     }
 
     fn open(path: &Path) -> io::Result<(Self, UnixStream)> {

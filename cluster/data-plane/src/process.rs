@@ -17,6 +17,9 @@ use network::handover::{Handover, Sockets};
 use network::node_netns;
 use proxy::policy::Gate;
 use proxy::{Notices, edge, load_balancer};
+use run_process::host::signals::Signals;
+use run_process::host::{rootless, runtime, socket};
+use run_process::supervisor::{Stage, Supervisor};
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -24,11 +27,8 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 
 use super::link::{Link, PAUSE};
+use super::log;
 use super::messages::{self, DnsOrders, Orders, State, Update, User};
-use super::{log, paths};
-use crate::host::signals::Signals;
-use crate::host::{rootless, runtime, socket};
-use crate::supervisor::{Stage, Supervisor};
 
 /// Hidden command that runs a data plane.
 pub const COMMAND: &str = "data-plane";
@@ -101,7 +101,7 @@ async fn serve(
     let lines = log::start(&orders.log_filter);
     // Before the socket, by which others find this process.
     let (mut signals, mut retirement) = (Signals::install()?, signal(SignalKind::user_defined1())?);
-    let path = paths::of_this_process(runtime_dir);
+    let path = local::data_plane::own_socket(runtime_dir);
     let (listener, _file) =
         socket::listen(&path).with_context(|| format!("cannot listen on {}", path.display()))?;
     let (supervisor, started) = (Supervisor::default(), jiff::Timestamp::now().as_millisecond());

@@ -6,8 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::backoff::{Backoff, Bounds};
+use client::leader::IsAlone;
 use client::{Cache, Connector, ObjectKey, cache};
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
+use run_admin::manifests::client_of;
+use run_process::endpoint::Fault;
+use run_process::faults::Reporter;
+use run_process::leading::{Work, under_lease};
+use run_process::supervisor::Stage;
 use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
@@ -16,12 +22,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::definitions::{CHARTS, CONFIGS, GROUP, MARK, define};
 use super::plan::references;
 use super::release::Release;
-use crate::endpoint::Fault;
-use crate::manifests::client_of;
-use crate::supervisor::Stage;
-use crate::up::cluster_store::ClusterStore;
-use crate::up::leading::{Work, under_lease};
-use crate::up::preload::Reporter;
 
 const PART: &str = "coracle-helm";
 const NO_CHART: &str =
@@ -48,7 +48,7 @@ type Failures = watch::Sender<BTreeMap<ObjectKey, String>>;
 impl Controller {
     /// The controller waits until the definitions are marked as its own, which `defines` sees to. With `shared`, it
     /// runs while that server holds a Lease.
-    pub async fn start(self, stage: &Stage, defines: bool, shared: Option<(&str, &ClusterStore)>) {
+    pub async fn start(self, stage: &Stage, defines: bool, shared: Option<(&str, IsAlone)>) {
         let client = client_of(&self.connector);
         if defines && let Err(error) = define(&client, true).await {
             let fault = Fault::new(
@@ -59,8 +59,8 @@ impl Controller {
             self.reporter.report(PART, [fault].into_iter());
         }
         let mut work: Work = Arc::new(move |stop| Box::pin(self.clone().run(stop)));
-        if let Some((server, store)) = shared {
-            work = under_lease(PART, client.clone(), server, store, work);
+        if let Some((server, is_alone)) = shared {
+            work = under_lease(PART, client.clone(), server, is_alone, work);
         }
         stage.part(PART, (client, work), |(client, work), stop| async move {
             if stop.run_until_cancelled(until_defined(&client, &stop)).await.is_some() {

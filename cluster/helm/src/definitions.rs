@@ -3,10 +3,9 @@
 use client::Connector;
 use kubelet_lite::rest::{self, PatchKind};
 use objects::fields::text;
+use run_admin::manifests::{DEFINITIONS, client_of, until_served};
 use serde_json::{Value, json};
 use settings::manifests::Manifest;
-
-use crate::manifests::{DEFINITIONS, client_of, until_served};
 
 pub const GROUP: &str = "helm.cattle.io";
 /// Annotation of the definitions. Without it they are those of a controller that the user runs.

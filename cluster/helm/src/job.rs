@@ -11,12 +11,12 @@ use client::Connector;
 use client::built_in::NAMESPACE;
 use kubelet_lite::rest;
 use objects::fields::{flag, items, text, text_or};
+use run_admin::API_ENDPOINTS;
+use run_admin::manifests::{apply, client_of};
 use serde_json::{Value, json};
 use settings::manifests::Manifest;
 
 use super::plan::Plan;
-use crate::kubelet::API_ENDPOINTS;
-use crate::manifests::{apply, client_of};
 
 const IMAGE: &str = "rancher/klipper-helm:v0.9.14-build20260309";
 const ACCOUNT: &str = "coracle-helm";

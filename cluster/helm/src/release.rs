@@ -5,12 +5,12 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use kubelet_lite::rest::{self, PatchKind};
 use objects::fields::{items, text};
+use run_admin::manifests::client_of;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
 use super::plan::{self, Plan, Referenced};
 use super::{Controller, FINALIZER, GROUP, INSTALLED, adopted, host, job};
-use crate::manifests::client_of;
 
 /// Time beyond a chart's timeout, for downloads.
 const GRACE: Duration = Duration::from_secs(600);

@@ -14,12 +14,11 @@ use kubelet_lite::rest::{self, PatchKind};
 use kubelet_lite::runtime::host::untrusted;
 use local::data_dir::Entry;
 use objects::fields::text;
+use run_admin::bootstrap_token::{self, DEFAULT_GROUP, Token};
+use run_admin::node_objects::node_is_ready;
 use serde_json::{Value, json};
 
-use super::plan::Entrance;
-use crate::bootstrap_token::{self, DEFAULT_GROUP, Token};
-use crate::node::dns_service;
-use crate::up::ready::node_is_ready;
+use super::plan::JoinCredentials;
 
 /// Time for a node to become ready, and the lifetime of its token.
 pub const TIMEOUT: Duration = Duration::from_secs(150);
@@ -44,7 +43,8 @@ impl Admission {
 
     /// A worker asks for the cluster's DNS once, at its start.
     pub async fn await_dns(&self) {
-        let is_there = async || dns_service::get(&self.admin).await.is_ok();
+        const PATH: &str = "/api/v1/namespaces/kube-system/services/kube-dns";
+        let is_there = async || rest::get::<Value>(&self.admin, PATH).await.is_ok();
         if tokio::time::timeout(DNS_TIMEOUT, until(is_there)).await.is_err() {
             tracing::warn!(
                 "there is no Service kube-dns, so the workers' pods use the machine's name servers"
@@ -75,7 +75,12 @@ impl Admission {
 
     /// Binds the name of a worker without keys to a new host key, and lets it join at `server`. The key decides,
     /// whatever a restored Node or an earlier worker of that name has left. `spec` is for a new Node.
-    pub async fn invite(&self, name: &str, spec: Value, server: &str) -> anyhow::Result<Entrance> {
+    pub async fn invite(
+        &self,
+        name: &str,
+        spec: Value,
+        server: &str,
+    ) -> anyhow::Result<JoinCredentials> {
         self.await_published_authority().await?;
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256)?;
         let metadata =
@@ -102,7 +107,7 @@ impl Admission {
             authorities: &self.kubeconfig.authority_pem()?,
             credentials: Credentials::Token(&token.reveal()),
         };
-        Ok(Entrance::Invitation { kubeconfig: kubeconfig.render(), host_key: key.to_pem()? })
+        Ok(JoinCredentials::Invitation { kubeconfig: kubeconfig.render(), host_key: key.to_pem()? })
     }
 
     /// With the administrator's rights, because a kubelet may not give itself a role.

@@ -11,7 +11,7 @@ fn of_cluster(data_dir: &Path) -> std::io::Result<String> {
     Ok(format!("/coracle.{:x}.{:x}", directory.dev(), directory.ino()))
 }
 
-pub fn of_node(data_dir: &Path, number: u32) -> std::io::Result<String> {
+pub(crate) fn of_node(data_dir: &Path, number: u32) -> std::io::Result<String> {
     Ok(format!("{}/node-{number}", of_cluster(data_dir)?))
 }
 

@@ -4,14 +4,13 @@ use std::path::Path;
 
 use anyhow::bail;
 use local::exit::Usage;
+use local::identity::has_run;
 use local::isolated::Isolated;
 use local::nodes::Roster;
+use run_process::host::rootless::{self, Abilities};
 use settings::Record;
 use settings::cluster::Settings;
 use settings::cluster::isolation::FLAGS;
-
-use crate::host::rootless::{self, Abilities};
-use crate::up::identity::has_run;
 
 const DEFAULT_PREFIX: &str = "coracle";
 

@@ -8,10 +8,10 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use local::control_planes::{ControlPlane, IsolatedPlanes};
 use local::data_dir::{self, Entry};
+use run_process::faults::READ_ONLY;
 
 use super::admission;
 use super::fleet::Fleet;
-use crate::up::space::READ_ONLY;
 
 /// The outcomes of control planes that have started together, by their numbers. One in neither map still starts.
 #[derive(Default)]

@@ -1,13 +1,14 @@
 //! The machine's own node, as the ground of further ones: their links, and their ways to the API and from the machine.
 
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
 use client::light::Node;
 use container_runtime::containers::Containers;
-use ipnet::Ipv6Net;
+use controller_manager::PodRanges;
+use ipnet::{Ipv4Net, Ipv6Net};
 use kube::api::{Api, ListParams};
 use kubelet_lite::ClusterDns;
 use kubelet_lite::checkpoint::blocking;
@@ -16,26 +17,27 @@ use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
 use local::nodes::FurtherNode;
 use network::further_node::Link;
-use network::{PodSettings, ipam, ipv6, isolation, netns, node_netns};
+use network::{Names, PodSettings, ipam, ipv6, isolation, netns, node_netns};
+use run_process::inside::{API_PORT, SHARED_VARIABLE, Shared};
+use run_process::supervisor::{Stage, Supervisor};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::init::Spec;
-use super::inside::{SHARED_VARIABLE, Shared};
 use super::places::Places;
-use super::plan::{self, API_PORT, Entrance, Plan};
+use super::plan::{self, JoinCredentials, Plan};
 use super::process::{Launch, Process};
 use super::survivor::{self, Survivor};
-use crate::node::pod_network::PodNetwork;
-use crate::supervisor::{Stage, Supervisor};
-use crate::up::control_plane::ControlPlane;
-use crate::up::published::PublishedPorts;
-use crate::up::tls::Tls;
+use crate::published::PublishedPorts;
 
 /// The parts of `coracle up` that further nodes depend on.
-pub struct Surroundings<'a> {
-    pub cluster: &'a ControlPlane,
-    pub tls: &'a Tls,
+pub struct Surroundings {
+    /// The name of the first node.
+    pub name: String,
+    pub admin: kube::Client,
+    pub supervisor: Supervisor,
+    pub serve_api: Box<ServeApi>,
+    pub network: FirstNetwork,
     pub runtime: Arc<Containers>,
     pub ports: PublishedPorts,
     pub logs: LogPlace,
@@ -44,13 +46,24 @@ pub struct Surroundings<'a> {
     pub claimed: CancellationToken,
 }
 
+/// The pod network of the first node, to which further nodes are attached.
+pub struct FirstNetwork {
+    pub names: Names,
+    /// The ranges of the whole cluster.
+    pub ranges: PodRanges,
+    pub pod_cidr: Ipv4Net,
+    /// The first node's runtime directory.
+    pub directory: PathBuf,
+}
+
+/// Serves the API on a listener until the stage stops.
 type ServeApi = dyn Fn(&Stage, TcpListener) + Send + Sync;
 
 pub struct FirstNode {
     pub name: String,
     pub admin: kube::Client,
     pub logs: LogPlace,
-    pub network: PodNetwork,
+    pub network: FirstNetwork,
     runtime: Arc<Containers>,
     ports: PublishedPorts,
     dns: Option<ClusterDns>,
@@ -61,18 +74,17 @@ pub struct FirstNode {
 }
 
 impl FirstNode {
-    pub fn new(around: Surroundings<'_>, network: PodNetwork) -> Self {
-        let Surroundings { cluster, tls, runtime, ports, logs, dns, .. } = around;
+    pub fn new(around: Surroundings) -> Self {
         Self {
-            name: cluster.name.clone(),
-            admin: cluster.admin(),
-            logs,
-            network,
-            runtime,
-            ports,
-            dns,
-            supervisor: cluster.supervisor.clone(),
-            serve_api: Box::new(cluster.api_server(tls)),
+            name: around.name,
+            admin: around.admin,
+            logs: around.logs,
+            network: around.network,
+            runtime: around.runtime,
+            ports: around.ports,
+            dns: around.dns,
+            supervisor: around.supervisor,
+            serve_api: around.serve_api,
             loopback: Default::default(),
         }
     }
@@ -83,12 +95,12 @@ impl FirstNode {
     }
 
     pub fn link(&self, number: u32) -> Link {
-        Link { names: self.network.names(), number }
+        Link { names: self.network.names.clone(), number }
     }
 
     fn range6(&self, node: &FurtherNode) -> Option<Ipv6Net> {
-        let cluster = self.network.ipv6?.cluster;
-        ipv6::Ranges::beside(cluster, self.network.cluster_cidr, node.range).map(|own| own.node)
+        let cluster = self.network.ranges.ipv6?;
+        ipv6::Ranges::beside(cluster, self.network.ranges.ipv4, node.range).map(|own| own.node)
     }
 
     /// For `spec.podCIDRs`.
@@ -105,7 +117,7 @@ impl FirstNode {
         plan: &Plan,
         (node, directory): (&FurtherNode, &Path),
         cgroup: Option<String>,
-        entrance: Entrance,
+        credentials: JoinCredentials,
     ) -> anyhow::Result<Spec> {
         // An earlier release kept a kubelet's files there.
         data_dir::mark(directory)?;
@@ -119,13 +131,13 @@ impl FirstNode {
         }
         self.runtime.open_network().await?;
         let shared = Shared {
-            cluster: self.network.ranges(),
+            cluster: self.network.ranges,
             range: node.range,
             range6: self.range6(node),
             dns: self.dns.clone(),
             volumes: Entry::Volumes.at(&plan.data_dir),
             logs: self.logs.for_further_node(&node.name),
-            mounts: crate::up::kubelets::mounts(&plan.options.per_node, node.number),
+            mounts: crate::node_mounts(&plan.options.per_node, node.number),
         };
         let own = ipam::gateway(self.network.pod_cidr);
         let machine = if node_netns::is_separate() { isolation::MACHINE } else { own };
@@ -137,7 +149,7 @@ impl FirstNode {
         let of_machine =
             files::optional(std::fs::read_to_string(path)).with_context(cannot("read", path))?;
         let resolver = resolver(self.dns.is_some().then_some(own), &of_machine.unwrap_or_default());
-        Ok(plan.further_spec((node, directory), (resolver, variables), cgroup, entrance))
+        Ok(plan.further_spec((node, directory), (resolver, variables), cgroup, credentials))
     }
 
     /// Adopts the node from an earlier process, or else starts it. The stage serves its ports.
@@ -196,14 +208,14 @@ impl FirstNode {
 pub async fn places(
     admin: kube::Client,
     first: &str,
-    network: &PodNetwork,
+    network: &FirstNetwork,
 ) -> anyhow::Result<Places> {
     let nodes = Api::<Node>::all(admin).list(&ListParams::default()).await;
     let nodes = nodes.context("cannot list the Nodes")?.items;
     let ranges = nodes.iter().filter_map(|node| node.spec.pod_cidr.as_ref()?.parse().ok());
     let names = nodes.iter().filter_map(|node| node.metadata.name.clone());
     Ok(Places {
-        cluster: network.cluster_cidr,
+        cluster: network.ranges.ipv4,
         first: network.pod_cidr,
         names: names.chain([first.to_owned()]).collect(),
         ranges: ranges.collect(),

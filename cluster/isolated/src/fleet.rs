@@ -14,40 +14,41 @@ use futures::future::{join_all, select_all};
 use jiff::Timestamp;
 use kubelet_lite::checkpoint::blocking;
 use local::data_dir::{self, Entry};
+use local::identity;
 use local::nodes::Roster;
 use local::{files, reserve};
 use network::PodSettings;
 use network::isolation::address;
 use network::switch::{self, Switch};
+use run_process::endpoint::NodeState;
+use run_process::host::rootless;
+use run_process::supervisor::Stage;
 use serde_json::json;
 use tokio::sync::watch;
 
 use super::admission::{self, Admission};
 use super::first_node::FirstNode;
-use super::plan::{self, Entrance, Plan};
+use super::plan::{self, JoinCredentials, Plan};
 use super::process::{Launch, Process};
 use super::{cgroups, survivor};
-use crate::endpoint::NodeState;
-use crate::host::rootless;
-use crate::supervisor::Stage;
-use crate::up::identity;
 
 const ROLE_LABEL: &str = "node-role.kubernetes.io/control-plane";
 /// In a worker's directory: the cluster's authorities at the time of its invitation.
 const INVITED_BY: &str = "invited-by.crt";
 
+/// The nodes that one process keeps. The roster says which should run, and each change is written there first.
 pub struct Fleet {
-    pub plan: Plan,
-    pub ground: Ground,
+    pub(crate) plan: Plan,
+    pub(crate) ground: Ground,
     pub roster: Roster,
-    pub running: BTreeMap<u32, Running>,
+    pub(crate) running: BTreeMap<u32, Running>,
     /// The control planes that can answer.
     pub serving: watch::Sender<Vec<IpAddr>>,
     /// Of all nodes, by their names.
     pub states: watch::Sender<BTreeMap<String, NodeState>>,
 }
 
-/// The thing that the nodes are attached to.
+/// The network that the nodes are attached to.
 pub enum Ground {
     /// For isolated nodes. `api_url` is for the administrator's kubeconfig.
     Switch {
@@ -78,12 +79,12 @@ impl Running {
 }
 
 impl Fleet {
-    pub fn new(plan: Plan, ground: Ground, roster: Roster) -> Self {
+    pub(crate) fn new(plan: Plan, ground: Ground, roster: Roster) -> Self {
         let (serving, states) = Default::default();
         Self { plan, ground, roster, running: BTreeMap::new(), serving, states }
     }
 
-    pub fn wanted_workers(&self) -> Vec<u32> {
+    pub(crate) fn wanted_workers(&self) -> Vec<u32> {
         let mut members = self.roster.members();
         members.retain(|number, member| !self.is_control_plane(*number) && !member.stopped);
         members.into_keys().collect()
@@ -91,7 +92,10 @@ impl Fleet {
 
     /// Starts the workers that are not stopped, and returns notes on those that fail. All other nodes are then
     /// ready, unless the store is read-only or the controllers come later.
-    pub async fn start_workers(&mut self, is_read_only: bool) -> anyhow::Result<Vec<String>> {
+    pub(crate) async fn start_workers(
+        &mut self,
+        is_read_only: bool,
+    ) -> anyhow::Result<Vec<String>> {
         let waits = !is_read_only && !self.plan.options.parts.no_controller_manager;
         let mut failures = Vec::new();
         for number in self.wanted_workers() {
@@ -121,11 +125,11 @@ impl Fleet {
         Ok(failures.iter().map(|failure| format!("{failure:#}").replace('\n', "; ")).collect())
     }
 
-    pub fn is_control_plane(&self, number: u32) -> bool {
+    pub(crate) fn is_control_plane(&self, number: u32) -> bool {
         number <= self.roster.control_planes()
     }
 
-    pub fn has_joined(&self, number: u32) -> bool {
+    pub(crate) fn has_joined(&self, number: u32) -> bool {
         let data_dir = &self.plan.data_dir;
         let mark = match self.roster.isolated.as_ref().filter(|_| self.is_control_plane(number)) {
             _ if number == 1 => return true,
@@ -171,7 +175,12 @@ impl Fleet {
         std::fs::read(&path).with_context(files::cannot("read", &path))
     }
 
-    pub fn admission(&self) -> anyhow::Result<Admission> {
+    /// A client with the administrator's rights.
+    pub fn admin(&self) -> anyhow::Result<kube::Client> {
+        Ok(self.admission()?.admin)
+    }
+
+    pub(crate) fn admission(&self) -> anyhow::Result<Admission> {
         let mut admission = Admission::open(&self.plan.data_dir)?;
         if let Ground::FirstNode(first) = &self.ground {
             admission.admin = first.admin.clone();
@@ -180,7 +189,7 @@ impl Fleet {
     }
 
     /// The URL at which a worker reaches a control plane that can answer.
-    pub fn require_api(&self) -> anyhow::Result<String> {
+    pub(crate) fn require_api(&self) -> anyhow::Result<String> {
         let url = match &self.ground {
             Ground::Switch { .. } => self.control_planes().next().map(plan::api_url),
             Ground::FirstNode(_) => Some(FirstNode::api_url()),
@@ -194,12 +203,12 @@ impl Fleet {
     }
 
     /// Starts a node's processes, and does not wait for its readiness.
-    pub async fn launch(&mut self, number: u32) -> anyhow::Result<()> {
+    pub(crate) async fn launch(&mut self, number: u32) -> anyhow::Result<()> {
         let since = Timestamp::now();
         let spawned = async {
-            let entrance = self.entrance(number).await?;
-            let is_invited = matches!(entrance, Entrance::Invitation { .. });
-            anyhow::Ok((self.spawn(number, entrance).await?, is_invited))
+            let credentials = self.credentials(number).await?;
+            let is_invited = matches!(credentials, JoinCredentials::Invitation { .. });
+            anyhow::Ok((self.spawn(number, credentials).await?, is_invited))
         };
         match spawned.await {
             Ok(((process, ports), is_invited)) => {
@@ -227,11 +236,11 @@ impl Fleet {
         }
     }
 
-    async fn entrance(&self, number: u32) -> anyhow::Result<Entrance> {
+    async fn credentials(&self, number: u32) -> anyhow::Result<JoinCredentials> {
         match (self.has_joined(number), self.is_control_plane(number)) {
             (false, true) => {
                 let token = base::textfile::read(&Entry::ServerToken.at(&self.plan.data_dir))?;
-                Ok(Entrance::ServerToken(token))
+                Ok(JoinCredentials::ServerToken(token))
             }
             (false, false) => self.invite(number).await,
             (true, false) if self.may_be_untrusted(number) || self.lacks_certificate(number) => {
@@ -240,14 +249,14 @@ impl Fleet {
                         "node {} starts with its former keys: {error:#}",
                         self.roster.name(number)
                     );
-                    Entrance::None
+                    JoinCredentials::None
                 }))
             }
-            (true, _) => Ok(Entrance::None),
+            (true, _) => Ok(JoinCredentials::None),
         }
     }
 
-    async fn invite(&self, number: u32) -> anyhow::Result<Entrance> {
+    async fn invite(&self, number: u32) -> anyhow::Result<JoinCredentials> {
         let key = Entry::Pki.at(&self.plan.data_dir).join("ca.key");
         ensure!(key.exists(), "its certificates cannot be signed without {}", key.display());
         let mut spec = json!({"taints": self.plan.options.parts.marks.taints(number)});
@@ -264,7 +273,7 @@ impl Fleet {
     async fn spawn(
         &self,
         number: u32,
-        entrance: Entrance,
+        credentials: JoinCredentials,
     ) -> anyhow::Result<(Process, Option<Stage>)> {
         let (roster, data_dir) = (&self.roster, &self.plan.data_dir);
         let directory = roster.directory(data_dir, number);
@@ -285,13 +294,14 @@ impl Fleet {
                 switch.attach(number)?;
                 let (namespace, api_url) =
                     (switch::port(number), (number == 1).then(|| api_url.clone()));
-                let spec = self.plan.spec(all, number, cgroup, entrance);
+                let spec = self.plan.spec(all, number, cgroup, credentials);
                 Ok((Launch { namespace, spec, program, api_url, log }.start().await?, None))
             }
             Ground::FirstNode(first) => {
                 let node = roster.further_node(number).context("the roster does not have it")?;
-                let may_adopt = matches!(entrance, Entrance::None);
-                let spec = first.prepare(&self.plan, (node, &directory), cgroup, entrance).await?;
+                let may_adopt = matches!(credentials, JoinCredentials::None);
+                let spec =
+                    first.prepare(&self.plan, (node, &directory), cgroup, credentials).await?;
                 let namespace = first.link(number).namespace();
                 let launch = Launch { namespace, spec, program, api_url: None, log };
                 let (process, ports) = first.start((node, &directory), launch, may_adopt).await?;
@@ -310,7 +320,7 @@ impl Fleet {
         labels.extend(self.roster.members()[&number].labels.clone());
         node.process.announced().await?;
         let admission = self.admission()?;
-        // Its output does not lead here.
+        // A further node's output does not reach this process, so its Lease tells that it has started.
         if matches!(self.ground, Ground::FirstNode(_)) {
             admission.await_heartbeat(&name, node.since).await;
         }
@@ -320,7 +330,7 @@ impl Fleet {
     }
 
     /// Settles the nodes that no start has waited for. Never returns.
-    pub async fn settle_rest(&self) -> Infallible {
+    pub(crate) async fn settle_rest(&self) -> Infallible {
         let rest = self.running.iter().filter(|(_, node)| !node.is_settled.load(Ordering::Relaxed));
         let outcomes = join_all(rest.map(|(number, _)| self.settle(*number))).await;
         for error in outcomes.into_iter().filter_map(Result::err) {
@@ -329,7 +339,7 @@ impl Fleet {
         std::future::pending().await
     }
 
-    pub async fn await_ready(&self, number: u32) -> anyhow::Result<()> {
+    pub(crate) async fn await_ready(&self, number: u32) -> anyhow::Result<()> {
         let (name, process) = (self.roster.name(number), &self.running[&number].process);
         let ready = async {
             self.settle(number).await?;
@@ -345,7 +355,7 @@ impl Fleet {
     }
 
     /// Ends a node and its pods. Idempotent.
-    pub async fn halt(&mut self, number: u32) {
+    pub(crate) async fn halt(&mut self, number: u32) {
         if let Some(node) = self.running.remove(&number) {
             self.publish();
             node.stop().await;
@@ -363,7 +373,7 @@ impl Fleet {
     }
 
     /// Frees what a node held that this process does not run.
-    pub async fn release(&self, number: u32) {
+    pub(crate) async fn release(&self, number: u32) {
         let (name, data_dir) = (self.roster.name(number), &self.plan.data_dir);
         let release = async {
             match &self.ground {
@@ -383,7 +393,7 @@ impl Fleet {
     }
 
     /// Waits until a node ends by itself, and returns its number and the cause.
-    pub async fn next_end(&self) -> (u32, String) {
+    pub(crate) async fn next_end(&self) -> (u32, String) {
         let ends = self.running.iter().map(|(number, node)| {
             let (number, end) = (*number, node.process.ended());
             Box::pin(async move { (number, end.await) })
@@ -395,7 +405,7 @@ impl Fleet {
     }
 
     /// The file comes first: the next start makes the rest agree with it.
-    pub fn commit(&mut self, roster: Roster) -> anyhow::Result<()> {
+    pub(crate) fn commit(&mut self, roster: Roster) -> anyhow::Result<()> {
         if roster != self.roster {
             reserve::spend_on(&self.plan.data_dir, || roster.write(&self.plan.data_dir))?;
             self.roster = roster;
@@ -406,7 +416,7 @@ impl Fleet {
     }
 
     /// Tells the first node's proxy of the nodes behind it.
-    pub fn show_further_nodes(&self) {
+    pub(crate) fn show_further_nodes(&self) {
         let Ground::FirstNode(first) = &self.ground else { return };
         let show = |settings: &mut PodSettings| settings.further_nodes = self.roster.names();
         if let Err(error) = PodSettings::update(&first.network.directory, show) {
@@ -415,7 +425,7 @@ impl Fleet {
     }
 
     /// Tells the relays and `coracle status` of a change.
-    pub fn publish(&self) {
+    pub(crate) fn publish(&self) {
         self.serving
             .send_replace(self.control_planes().map(|number| address(number).into()).collect());
         let state = |number: &u32| match self.running.get(number) {

@@ -1,19 +1,17 @@
 //! The further nodes in the life of plain `coracle up`.
 
-use anyhow::Context;
+use std::path::Path;
+
 use local::nodes::Roster;
+use run_process::endpoint::{self, NodeControl, NodeState};
+use run_process::stop::Node;
 use settings::cluster::Settings;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::first_node::{self, FirstNode, Surroundings};
+use super::first_node::{self, FirstNetwork, FirstNode, Surroundings};
 use super::fleet::{Fleet, Ground};
 use super::plan::Plan;
-use crate::endpoint::{self, NodeControl, NodeState};
-use crate::node::pod_network::{self, PodNetwork};
-use crate::stop::Node;
-use crate::up::control_plane::ControlPlane;
-use crate::up::directory::DataDir;
 
 pub struct FurtherNodes {
     pub control: NodeControl,
@@ -25,43 +23,34 @@ pub struct FurtherNodes {
 }
 
 impl FurtherNodes {
-    /// Completes and writes the roster for `--nodes wanted`. On failure the first node's network is released.
+    /// Completes and writes the roster for `--nodes wanted`. `first` is the name of the first node.
     pub async fn settle(
         roster: Roster,
         wanted: u32,
-        data_dir: &DataDir,
-        cluster: &ControlPlane,
+        data_dir: &Path,
+        admin: kube::Client,
+        first: &str,
+        network: &FirstNetwork,
     ) -> anyhow::Result<Roster> {
-        if wanted <= 1 && roster.further.is_empty() {
-            return Ok(roster);
+        let places = first_node::places(admin, first, network).await?;
+        let settled = places.settle(roster.clone(), wanted)?;
+        if settled != roster {
+            local::reserve::spend_on(data_dir, || settled.write(data_dir))?;
         }
-        let network = network_of(data_dir)?;
-        let settle = async {
-            let places = first_node::places(cluster.admin(), &cluster.name, &network).await?;
-            let settled = places.settle(roster.clone(), wanted)?;
-            if settled != roster {
-                local::reserve::spend_on(data_dir.path(), || settled.write(data_dir.path()))?;
-            }
-            anyhow::Ok(settled)
-        };
-        let outcome = settle.await;
-        if outcome.is_err() {
-            pod_network::release(&network.names()).await;
-        }
-        outcome
+        Ok(settled)
     }
 
     /// Starts no node.
     pub fn new(
         roster: Roster,
         options: &Settings,
-        data_dir: &DataDir,
-        around: Surroundings<'_>,
+        data_dir: &Path,
+        around: Surroundings,
     ) -> anyhow::Result<Self> {
         let ((control, orders), claimed) = (NodeControl::channel(), around.claimed.clone());
-        let first = FirstNode::new(around, network_of(data_dir)?);
+        let first = FirstNode::new(around);
         let ground = Ground::FirstNode(Box::new(first));
-        let fleet = Fleet::new(Plan::new(options, data_dir.path())?, ground, roster);
+        let fleet = Fleet::new(Plan::new(options, data_dir)?, ground, roster);
         Ok(Self { control, orders, fleet, claimed, is_started: false })
     }
 
@@ -130,8 +119,4 @@ impl FurtherNodes {
         let data_dir = fleet.plan.data_dir;
         kubelet_lite::checkpoint::blocking(move || super::sweep(&data_dir)).await;
     }
-}
-
-fn network_of(data_dir: &DataDir) -> anyhow::Result<PodNetwork> {
-    PodNetwork::read(&data_dir.runtime())?.context("the pods have no network")
 }

@@ -19,9 +19,9 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitStatus, wait};
 use nix::unistd::{Pid, sethostname, setsid};
+use run_process::inside::HALTING;
 use serde::{Deserialize, Serialize};
 
-use super::inside::HALTING;
 use super::root::{Root, cover_resolver};
 
 /// The hidden command of this process.
@@ -105,7 +105,7 @@ fn serve() -> anyhow::Result<ExitCode> {
     setsid()?;
     sethostname(&name).context("cannot set the host name")?;
     root.enter()?;
-    let listener = socket.as_deref().map(crate::host::socket::listen_blocking).transpose();
+    let listener = socket.as_deref().map(run_process::host::socket::listen_blocking).transpose();
     let listener = listener.context("cannot listen for the machine's next process")?;
     start(&command, &mut state())?;
     writeln!(input.get_ref())?;

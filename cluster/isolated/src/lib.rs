@@ -8,34 +8,36 @@
 //! ```
 //!
 //! Inside a node runs the ordinary command, which takes the node for its host. The few steps in which it differs
-//! ask [`inside`] (`docs/adr/0103-isolated-nodes-are-hosts.md`).
+//! ask [`run_process::inside`] (`docs/adr/0103-isolated-nodes-are-hosts.md`).
 //!
 //! The further nodes of plain `up` are the same, on other ground: they have the machine's files, are attached to its own
 //! node, and outlive its process (`docs/adr/0104-further-nodes-have-the-machines-files.md`).
 
 mod admission;
-mod cgroups;
-mod choice;
+pub mod cgroups;
+pub mod choice;
 mod control_planes;
 mod first_node;
 mod fleet;
 mod further;
-pub mod init;
-pub mod inside;
-mod life;
+mod init;
 pub mod machine;
+mod mounts;
 mod orders;
 mod places;
 mod plan;
-mod ports;
 mod process;
+pub mod published;
 mod root;
 mod stops;
 mod survivor;
+mod switch;
 
-pub(crate) use self::choice::choose;
-pub(crate) use self::first_node::Surroundings;
-pub(crate) use self::further::FurtherNodes;
-pub(crate) use self::life::run;
-pub use self::plan::api_url;
+pub use self::first_node::{FirstNetwork, Surroundings};
+pub use self::fleet::Fleet;
+pub use self::further::FurtherNodes;
+pub use self::init::{COMMAND as INIT_COMMAND, run as run_init};
+pub use self::mounts::node_mounts;
+pub use self::plan::{STORE_PORT, api_url};
 pub use self::survivor::{is_running, sweep};
+pub use self::switch::enter;

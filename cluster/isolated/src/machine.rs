@@ -9,25 +9,24 @@ use kubelet_lite::checkpoint::blocking;
 use kubelet_lite::pod::pull_records::PullRecords;
 use local::data_dir::{images_path, runtime_path};
 use network::{egress, isolation, loopback};
+use run_process::host::socket;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
-
-use crate::host::socket;
-use crate::supervisor::Stage;
 
 /// Returns once the nodes can start. Their namespace and its bridge have to exist.
 pub async fn serve(
     stage: &Stage,
-    socket_directory: &Path,
+    data_dir: &Path,
     registry_port: Option<u16>,
 ) -> anyhow::Result<()> {
     registry_port.into_iter().for_each(egress::lead_to_registry);
     let started = egress::start(isolation::NODES).await;
     started.context("cannot connect the nodes' network with the machine's")?;
-    serve_loopback(stage, socket_directory)
+    serve_loopback(stage, &crate::plan::sockets(data_dir))
 }
 
 /// Lets the nodes pull from the machine's loopback.
-pub fn serve_loopback(stage: &Stage, socket_directory: &Path) -> anyhow::Result<()> {
+pub(crate) fn serve_loopback(stage: &Stage, socket_directory: &Path) -> anyhow::Result<()> {
     let path = socket_directory.join(loopback::SOCKET);
     let listening = std::fs::create_dir_all(socket_directory).and_then(|()| socket::listen(&path));
     let (listener, bound) =
@@ -42,14 +41,14 @@ pub fn serve_loopback(stage: &Stage, socket_directory: &Path) -> anyhow::Result<
 }
 
 /// Takes the locks that every node needs to start a container, so that no node is paused with one of them.
-pub async fn hold_shared_locks(data_dir: &Path) -> anyhow::Result<(Lock, File)> {
+pub(crate) async fn hold_shared_locks(data_dir: &Path) -> anyhow::Result<(Lock, File)> {
     let (images, records) = (images_path(data_dir), PullRecords::new(&runtime_path(data_dir)));
     let locked = blocking(move || anyhow::Ok((Store::open(images)?.lock()?, records.lock()?)));
     locked.await.context("cannot lock the nodes' images")
 }
 
 /// The files of the machine that a pull reads beside those that flags name, in the order of their mounts.
-pub fn pull_settings(options: &Settings) -> Vec<PathBuf> {
+pub(crate) fn pull_settings(options: &Settings) -> Vec<PathBuf> {
     let variable = |name| std::env::var_os(name).map(PathBuf::from);
     let docker = [variable("DOCKER_CONFIG"), variable("HOME").map(|home| home.join(".docker"))];
     let named = (docker.into_iter().flatten().map(|directory| directory.join("config.json")))

@@ -9,14 +9,14 @@ use kubelet_lite::pod::time::Time;
 use kubelet_lite::runtime::host::mounts::remove_directory;
 use local::files::cannot;
 use local::nodes::{FurtherNode, MAX_NODES, Member};
+use run_admin::node_objects::{delete_objects, mark_stopped};
+use run_process::endpoint::{self, NodeRequest};
+use run_process::stop::{Grace, Stopper};
 use tokio::sync::mpsc;
 
 use super::fleet::{Fleet, Ground, Running, within_time};
 use super::init::Order;
 use super::{first_node, places};
-use crate::endpoint::{self, NodeRequest};
-use crate::node_objects::{delete_objects, mark_stopped};
-use crate::stop::{Grace, Stopper};
 
 /// A cluster without a quorum cannot record that a node has stopped.
 const MARK_TIMEOUT: Duration = Duration::from_secs(10);

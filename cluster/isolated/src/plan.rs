@@ -11,6 +11,7 @@ use local::isolated::{Isolated, KUBELET, VOLUMES};
 use local::nodes::{FurtherNode, MAX_NODES};
 use network::isolation::{self, MACHINE, MACHINE_NAMES, RESOLVERS};
 use objects::fields::text;
+use run_process::inside::API_PORT;
 use settings::cluster::Settings;
 use settings::cluster::isolation::FLAGS;
 use settings::kinds::Kind;
@@ -19,8 +20,7 @@ use settings::{Role, Values};
 use super::init::{NodeCommand, PROGRAM, SOCKET, Spec};
 use super::root::{File, Mount, Root, Tree};
 
-/// The ports of a control plane within its node.
-pub const API_PORT: u16 = 6443;
+/// The port of a control plane's store within its node.
 pub const STORE_PORT: u16 = 2379;
 /// Settings that the machine's process carries out, or gives each node in another form.
 #[rustfmt::skip]
@@ -66,7 +66,7 @@ pub struct Plan {
 }
 
 /// The secret with which a node joins.
-pub enum Entrance {
+pub enum JoinCredentials {
     /// It has joined before, or is the first.
     None,
     ServerToken(String),
@@ -76,7 +76,7 @@ pub enum Entrance {
     },
 }
 
-impl Entrance {
+impl JoinCredentials {
     /// The keys in an agent's data directory that an invitation replaces.
     fn outdated(&self, directory: &Path) -> Vec<PathBuf> {
         let keys = [Entry::AgentKubeconfig, Entry::Pki].map(|entry| entry.at(directory));
@@ -91,12 +91,12 @@ impl Entrance {
     }
 }
 
-/// Has the network namespaces, as mounts that only the machine's process sees.
+/// The directory of the network namespaces, as mounts that only the machine's process sees.
 pub fn namespaces(data_dir: &Path) -> PathBuf {
-    crate::host::rootless::network_directory(&data_dir::runtime_path(data_dir))
+    run_process::host::rootless::network_directory(&data_dir::runtime_path(data_dir))
 }
 
-/// Has the sockets that the machine's process offers to nodes.
+/// The directory of the sockets that the machine's process offers to nodes.
 pub fn sockets(data_dir: &Path) -> PathBuf {
     data_dir::runtime_path(data_dir).join("machine")
 }
@@ -106,7 +106,7 @@ pub fn api_url(number: u32) -> String {
 }
 
 impl Plan {
-    /// With nothing that only isolated nodes need.
+    /// Creates a plan for nodes that share the machine's files. Isolated nodes also need ports and a resolver.
     pub fn new(options: &Settings, data_dir: &Path) -> anyhow::Result<Self> {
         Ok(Self {
             options: options.clone(),
@@ -146,7 +146,7 @@ impl Plan {
         all: &Isolated,
         number: u32,
         cgroup: Option<String>,
-        entrance: Entrance,
+        credentials: JoinCredentials,
     ) -> Spec {
         let role = match all.is_control_plane(number) {
             true if all.control_planes == 1 => Role::Up,
@@ -165,16 +165,16 @@ impl Plan {
         let mut words =
             [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
         let (mut files, outdated) =
-            (self.files(all, number), entrance.outdated(Path::new(KUBELET)));
-        match entrance {
-            Entrance::ServerToken(text) => {
+            (self.files(all, number), credentials.outdated(Path::new(KUBELET)));
+        match credentials {
+            JoinCredentials::ServerToken(text) => {
                 words.extend([
                     format!("--server={}", api_url(1)),
                     format!("--token-file={SERVER_TOKEN}"),
                 ]);
                 files.push(File { path: SERVER_TOKEN.into(), text, mode: PRIVATE });
             }
-            entrance => files.extend(entrance.files(Path::new(KUBELET))),
+            credentials => files.extend(credentials.files(Path::new(KUBELET))),
         }
         let root = Root {
             tree: Tree::Own {
@@ -198,18 +198,18 @@ impl Plan {
         (node, directory): (&FurtherNode, &Path),
         (resolver, variables): (String, Vec<(String, String)>),
         cgroup: Option<String>,
-        entrance: Entrance,
+        credentials: JoinCredentials,
     ) -> Spec {
         let (mut values, mut mounts) = self.values(Role::Agent, node.number);
-        // That of the first node.
+        // `--node-name` names the first node alone.
         values.retain(|name| name != "node-name");
-        // The node has what it only reads.
+        // The node sees the machine's files, so its input files need no mounts.
         mounts.retain(|mount| !mount.read_only);
         mounts.extend(self.shared_with_further(directory));
         let own =
             self.node_words(node.number, directory, &node.name, network::ipam::gateway(node.range));
         let words = [vec![Role::Agent.name().to_owned()], values.words(), own].concat();
-        let (outdated, files) = (entrance.outdated(directory), entrance.files(directory));
+        let (outdated, files) = (credentials.outdated(directory), credentials.files(directory));
         Spec {
             name: node.name.clone(),
             root: Root {
@@ -376,14 +376,17 @@ mod tests {
     use settings::Record;
 
     use super::*;
-    use crate::isolated::choice::settle;
-    use crate::isolated::choice::tests::options;
+    use crate::choice::settle;
+    use crate::choice::tests::options;
 
     fn specs(line: &str) -> Vec<Spec> {
         let options = options(line);
         let all = settle(Roster::default(), &options).expect("new").isolated.expect("isolated");
         let plan = Plan::new(&options, Path::new("/data")).expect("a plan");
-        all.nodes.keys().map(|number| plan.spec(&all, *number, None, Entrance::None)).collect()
+        all.nodes
+            .keys()
+            .map(|number| plan.spec(&all, *number, None, JoinCredentials::None))
+            .collect()
     }
 
     #[test]

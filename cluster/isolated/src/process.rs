@@ -10,6 +10,7 @@ use anyhow::{Context, bail};
 use local::files::{self, cannot};
 use network::{isolation, netns};
 use nix::sched::{CloneFlags, unshare};
+use run_process::inside::API_VARIABLE;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::Serialize;
 use tokio::io::unix::AsyncFd;
@@ -20,7 +21,6 @@ use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::init::{COMMAND, Order, Spec};
-use super::inside::API_VARIABLE;
 use super::survivor::Survivor;
 
 /// Time for a node to stop in order, after which it is killed.
@@ -133,7 +133,8 @@ impl Launch {
                 command.env_remove(&name);
             }
         }
-        let rights = if crate::host::rootless::is_root() { "root" } else { isolation::ROOTLESS };
+        let rights =
+            if run_process::host::rootless::is_root() { "root" } else { isolation::ROOTLESS };
         command.env(isolation::VARIABLE, rights);
         command.envs(self.api_url.iter().map(|url| (API_VARIABLE, url)));
         command.stdin(orders);

@@ -5,11 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use anyhow::Context;
 use network::Protocol;
 use proxy::Published;
+use run_process::endpoint::Address;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::cluster::node_flags::PublishedPort;
-
-use crate::endpoint::Address;
-use crate::supervisor::Stage;
 
 pub struct PublishedPorts {
     bind_address: IpAddr,

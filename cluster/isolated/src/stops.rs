@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use run_process::stop::{Grace, Node, Stopper};
 
 use super::fleet::Fleet;
 use super::init::Order;
-use crate::stop::{Grace, Node, Stopper};
 
 /// Time for a node's init to let its processes go on.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,7 +19,7 @@ impl Fleet {
     }
 
     /// Ends a node once its pods have had their hooks and grace periods. Idempotent.
-    pub async fn shut_down(&mut self, number: u32, stopper: &Stopper, limit: Option<Grace>) {
+    pub(crate) async fn shut_down(&mut self, number: u32, stopper: &Stopper, limit: Option<Grace>) {
         if let Some(node) = self.node_to_stop(number).await {
             let names = vec![self.roster.name(number), number.to_string()];
             stopper.halt_node(node, names, limit).await;

@@ -24,8 +24,8 @@ pub struct Survivor {
 impl Survivor {
     /// `directory` is the node's.
     pub fn find(directory: &Path) -> io::Result<Self> {
-        let orders = crate::host::socket::connect_blocking(&directory.join(SOCKET))?;
-        let (pid, process) = crate::host::socket::peer(&orders)?;
+        let orders = run_process::host::socket::connect_blocking(&directory.join(SOCKET))?;
+        let (pid, process) = run_process::host::socket::peer(&orders)?;
         Ok(Self { pid, orders, process })
     }
 

@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 
 const PREFIX: &str = "data-plane-";
 
-pub fn of_node(runtime_dir: &Path) -> PathBuf {
+/// The socket on which the node's process serves its data planes.
+pub fn node_socket(runtime_dir: &Path) -> PathBuf {
     runtime_dir.join("node.sock")
 }
 
-pub fn of_this_process(runtime_dir: &Path) -> PathBuf {
+/// The socket of the data plane that calls this function.
+pub fn own_socket(runtime_dir: &Path) -> PathBuf {
     runtime_dir.join(format!("{PREFIX}{}.sock", std::process::id()))
 }
 

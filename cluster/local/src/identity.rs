@@ -4,10 +4,7 @@
 
 use std::path::Path;
 
-use anyhow::Context;
-use local::data_dir::{self, Entry};
-use local::reserve;
-use serde_json::Value;
+use crate::data_dir::{self, Entry};
 
 /// True if the directory's cluster has been ready before, or was restored.
 pub fn has_run(path: &Path) -> bool {
@@ -27,20 +24,6 @@ pub fn note_first_start(path: &Path) -> anyhow::Result<()> {
         true => Ok(()),
         false => Ok(certs::write_public(&Entry::Identity.at(path), b"")?),
     }
-}
-
-/// Copies it into the data directory, for commands that do not open the store.
-pub async fn record(admin: &kube::Client, path: &Path) -> anyhow::Result<()> {
-    let found =
-        kubelet_lite::rest::optional::<Value>(admin, "/api/v1/namespaces/kube-system").await;
-    let Some(namespace) = found.context("cannot read the cluster's identity")? else {
-        return Ok(());
-    };
-    let uid = objects::fields::text(&namespace, "metadata.uid");
-    if data_dir::identity(path).as_deref() == Some(uid) {
-        return Ok(());
-    }
-    reserve::spend_on(path, || Ok(certs::write_public(&Entry::Identity.at(path), uid.as_bytes())?))
 }
 
 #[cfg(test)]

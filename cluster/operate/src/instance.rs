@@ -101,15 +101,15 @@ impl Instance {
 
     pub fn stop(&self) -> anyhow::Result<()> {
         let show = |line: &str| local::output::tell(&format!("{line} ..."));
-        run::stop::show_progress(&self.data_dir, &show, || match &self.launcher {
+        run_process::stop::show_progress(&self.data_dir, &show, || match &self.launcher {
             Launcher::Systemd(unit) => unit.stop(),
-            Launcher::Background { .. } => run::stop::for_restart(&self.data_dir),
+            Launcher::Background { .. } => run_process::stop::for_restart(&self.data_dir),
         })
     }
 
     /// Returns once it serves.
     pub fn start(&self) -> anyhow::Result<()> {
-        run::data_plane::end_unless_known_to(&self.binary, &data_dir::runtime_path(&self.data_dir));
+        run_data_plane::end_unless_known_to(&self.binary, &data_dir::runtime_path(&self.data_dir));
         let is_ready = readiness(&self.data_dir);
         match &self.launcher {
             Launcher::Systemd(unit) => unit.restart(&is_ready),

@@ -8,6 +8,9 @@ use tokio::sync::watch;
 
 use crate::endpoint::Fault;
 
+/// The note about a full store, in the log and in the output of a start.
+pub const READ_ONLY: &str = "the cluster is read-only, because a server's disk or the store's quota \
+    is full: free disk space or delete objects, and it recovers automatically";
 /// Faults of one part that are reported. The others follow as these are mended.
 const MAX_FAULTS: usize = 100;
 /// Faults in the output of a start.
@@ -22,7 +25,8 @@ impl Faults {
         self.0.borrow().clone()
     }
 
-    pub(super) fn notes(&self) -> Vec<String> {
+    /// The first faults, as lines for the output of a start.
+    pub fn notes(&self) -> Vec<String> {
         let all = Vec::from_iter(self.by_part().into_values().flatten());
         let rest =
             (all.len() > MAX_NOTES).then(|| "`coracle status` lists further faults".to_owned());

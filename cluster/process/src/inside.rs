@@ -12,15 +12,16 @@ use kubelet_lite::volume::node_mounts::NodeMounts;
 use serde::{Deserialize, Serialize};
 use settings::node::network::AssignedRanges;
 
-use super::plan::API_PORT;
-
 pub use network::isolation::is_inside;
 
+/// The port of the API within a node.
+pub const API_PORT: u16 = 6443;
+
 /// Set for the first node, to the URL of the API on the machine.
-pub(super) const API_VARIABLE: &str = "CORACLE_ISOLATED_API";
+pub const API_VARIABLE: &str = "CORACLE_ISOLATED_API";
 
 /// Exists once the node is to stop as a host does that goes down.
-pub(super) const HALTING: &str = "/run/coracle-halting";
+pub const HALTING: &str = "/run/coracle-halting";
 
 pub fn is_halting() -> bool {
     is_inside() && Path::new(HALTING).exists()
@@ -42,7 +43,7 @@ pub fn node_directory() -> Option<&'static Path> {
 }
 
 /// Set for a further node of plain `up`, to its [`Shared`].
-pub(super) const SHARED_VARIABLE: &str = "CORACLE_FURTHER_NODE";
+pub const SHARED_VARIABLE: &str = "CORACLE_FURTHER_NODE";
 
 /// The settings that a further node has from the machine's first, where another agent has its own.
 #[derive(Deserialize, Serialize)]

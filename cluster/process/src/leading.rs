@@ -8,7 +8,6 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::cluster_store::ClusterStore;
 use crate::supervisor::Stage;
 
 /// Shorter than upstream's 15, 10 and 2 s, and still longer than an election of the store.
@@ -25,10 +24,10 @@ pub fn lead(
     name: &'static str,
     client: kube::Client,
     server: &str,
-    store: &ClusterStore,
+    is_alone: IsAlone,
     work: Work,
 ) {
-    stage.part(name, under_lease(name, client, server, store, work), |work, stop| work(stop));
+    stage.part(name, under_lease(name, client, server, is_alone, work), |work, stop| work(stop));
 }
 
 /// The work of such a part.
@@ -36,7 +35,7 @@ pub fn under_lease(
     name: &str,
     client: kube::Client,
     server: &str,
-    store: &ClusterStore,
+    is_alone: IsAlone,
     work: Work,
 ) -> Work {
     let config = Config {
@@ -48,15 +47,8 @@ pub fn under_lease(
         renew_deadline: RENEW_DEADLINE,
         retry_period: RETRY_PERIOD,
     };
-    let with = (client, config, is_only_server(store), work);
+    let with = (client, config, is_alone, work);
     Arc::new(move |stop| Box::pin(campaign(with.clone(), stop)))
-}
-
-/// A joining server is a member before it votes, so the Lease is short again by the time that it could lead.
-/// An external store does not tell who shares it.
-pub fn is_only_server(store: &ClusterStore) -> IsAlone {
-    let member = store.member();
-    Arc::new(move || member.upgrade().is_some_and(|member| member.known_members().len() == 1))
 }
 
 async fn campaign(

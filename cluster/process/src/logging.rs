@@ -11,6 +11,9 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+/// The target under which the node's process logs the lines of its data plane.
+pub const DATA_PLANE_TARGET: &str = "data_plane";
+
 static FILTER: OnceLock<String> = OnceLock::new();
 
 /// The directives of this process's log, for a process whose lines it takes.
@@ -39,7 +42,7 @@ fn install(options: &LogOptions, file: Option<Arc<File>>) {
     #[cfg(feature = "node")]
     let filter = {
         let level = filter.max_level_hint().unwrap_or(tracing::Level::TRACE.into());
-        let relayed = format!("{}={level}", crate::data_plane::LOG_TARGET);
+        let relayed = format!("{DATA_PLANE_TARGET}={level}");
         filter.add_directive(relayed.parse().expect("a target and a level"))
     };
     let builder = tracing_subscriber::fmt()

@@ -69,9 +69,10 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
             bail!(Usage("the first start needs --server, and --token or --token-file: the file agent-token of a server".to_owned()));
         };
         let servers = [server];
-        let authorities = run::host::runtime::block_on(join::retry(&servers, async |server| {
-            join::discover(server, token).await
-        }))?;
+        let authorities =
+            run_process::host::runtime::block_on(join::retry(&servers, async |server| {
+                join::discover(server, token).await
+            }))?;
         write_bootstrap(&bootstrap, &servers[0], &authorities)?;
     } else if let Some(server) = server {
         redirect(&kubeconfig, &server)?;
@@ -153,7 +154,7 @@ pub fn release_name(data_dir: &Path) -> anyhow::Result<()> {
     let (nodes, change) =
         (kube::api::Request::new("/api/v1/nodes"), kube::api::Patch::Merge(change));
     let request = nodes.patch(name.trim(), &Default::default(), &change)?;
-    run::host::runtime::block_on(async {
+    run_process::host::runtime::block_on(async {
         let client = own.client("coracle")?;
         match tokio::time::timeout(TIMEOUT, client.request_text(request)).await? {
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use client::light::Secret;
-use run::bootstrap_token;
+use run_admin::bootstrap_token;
 use serde_json::Value;
 use store::{KeyRange, PutRequest, RangeRequest, Store};
 

@@ -10,11 +10,11 @@ use client::https::{Credentials, Kubeconfig};
 use local::choice::Intent;
 use local::control_planes::{ControlPlanes, IsolatedPlanes};
 use local::output;
-use run::host::runtime;
-use run::supervisor::Supervisor;
 use run::up::directory::DataDir;
 use run::up::life;
 use run::up::preload::Preload;
+use run_process::host::runtime;
+use run_process::supervisor::Supervisor;
 use serde_json::{Value, json};
 use settings::server::ServerSettings;
 
@@ -34,7 +34,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let record = run::up::keeping_version(record, data_dir.path())?;
     let ServerSettings { flags, up: mut options } = ServerSettings::of(&record)?;
     ensure!(
-        run::isolated::inside::is_inside() || !local::data_dir::is_isolated(data_dir.path()),
+        run_process::inside::is_inside() || !local::data_dir::is_isolated(data_dir.path()),
         "the nodes of {} are isolated, and a server would run their pods on this machine; start it with `coracle up`",
         data_dir.path().display()
     );
@@ -48,7 +48,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let result = life::run(&server, &supervisor, &options, &data_dir, preload, started);
     // The number of isolated control planes is fixed, also against `member remove` at the store's port.
     if server.is_outvoted()
-        || server.is_removed() && run::isolated::inside::is_inside() && !options.etcd.is_external()
+        || server.is_removed() && run_process::inside::is_inside() && !options.etcd.is_external()
     {
         return witness::join_again(data_dir.path());
     }

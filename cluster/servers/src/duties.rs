@@ -9,7 +9,7 @@ use anyhow::Context;
 use base::stall::StallLimit;
 use controller_manager::LocalVolumes;
 use run::up::control_plane::ControlPlane;
-use run::up::leading::Work;
+use run_process::leading::Work;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

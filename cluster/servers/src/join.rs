@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use certs::ServerTrust;
 use client::https::Kubeconfig;
-use run::control::Refusal;
+use run_process::control::Refusal;
 
 use crate::protocol::{
     AUTHORITY, Accepted, Applicant, Authority, Keys, SHARED_FILES, call, refused,

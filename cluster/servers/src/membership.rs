@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use axum::http::Request;
-use run::isolated::inside::is_inside;
+use run_process::inside::is_inside;
 use serde_json::Value;
 use settings::flags::node_name;
 use settings::server::server_url;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use run::host::watch::HostWatch;
+use run_process::host::watch::HostWatch;
 use store::Embedded;
 
 use crate::roster::{Record, Roster};

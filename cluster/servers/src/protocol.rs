@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use axum::http::Request;
+
 pub use local::control_planes::SHARED_FILES;
-use run::control::{PREFIX, Refusal};
+use run_process::control::{PREFIX, Refusal};
 use serde::{Deserialize, Serialize};
 
 /// Purpose of the signature of [`Authority`].

@@ -104,7 +104,7 @@ impl Rotate {
             certs::write_private(&next, new.secret.as_bytes())?;
         }
         let replacing = async {
-            run::bootstrap_token::ensure(&client, &new.agent_secret()?).await?;
+            run_admin::bootstrap_token::ensure(&client, &new.agent_secret()?).await?;
             for server in &others {
                 send(admin, server, &old, &new).await?;
             }
@@ -190,7 +190,8 @@ async fn send(admin: &Kubeconfig, to: &Recipient, old: &Token, new: &Token) -> a
 
 async fn withdraw(client: &kube::Client, token: &Token) -> anyhow::Result<()> {
     let secrets = kube::Api::<Secret>::namespaced(client.clone(), "kube-system");
-    match secrets.delete(&run::bootstrap_token::name(&token.id()), &Default::default()).await {
+    match secrets.delete(&run_admin::bootstrap_token::name(&token.id()), &Default::default()).await
+    {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         deleted => deleted.map(drop).context("cannot delete the former token of agents"),
     }

@@ -18,7 +18,8 @@ use client::https::SERVERS_HEADER;
 use client::light::Secret;
 use http_server::LogLimit;
 use objects::Identity;
-use run::control::{PREFIX, Refusal, mount};
+use run_admin::bootstrap_token::Token as BootstrapToken;
+use run_process::control::{PREFIX, Refusal, mount};
 use serde_json::json;
 use tower::ServiceExt;
 
@@ -27,7 +28,6 @@ use crate::protocol::{AUTHORITY, Authority, Keys, SHARED_FILES, refused};
 use crate::roster::catch_up;
 use crate::token::{SERVER_FILE, Token, is_same};
 use crate::{returning, rotation};
-use run::bootstrap_token::Token as BootstrapToken;
 
 const MAX_BODY_BYTES: usize = 16 * 1024;
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -108,11 +108,14 @@ impl Routes {
 
     async fn bootstrap_token(&self, id: &str) -> anyhow::Result<Option<Token>> {
         let secrets = kube::Api::<Secret>::namespaced(self.membership.admin.clone(), "kube-system");
-        let found = secrets.get_opt(&run::bootstrap_token::name(id)).await?;
-        let found = found.filter(|found| found.type_ == run::bootstrap_token::TYPE);
+        let found = secrets.get_opt(&run_admin::bootstrap_token::name(id)).await?;
+        let found = found.filter(|found| found.type_ == run_admin::bootstrap_token::TYPE);
         Ok(found.and_then(|found| {
-            Token::parse(&format!("{id}.{}", run::bootstrap_token::field(&found, "token-secret")))
-                .ok()
+            Token::parse(&format!(
+                "{id}.{}",
+                run_admin::bootstrap_token::field(&found, "token-secret")
+            ))
+            .ok()
         }))
     }
 

@@ -12,9 +12,8 @@ use aws_lc_rs::{constant_time, digest, hmac};
 use certs::x509::Certificate;
 use jiff::Timestamp;
 use local::exit::Usage;
+use run_admin::bootstrap_token::Token as BootstrapToken;
 use settings::token::TokenFlags;
-
-use run::bootstrap_token::Token as BootstrapToken;
 
 pub const SERVER_FILE: &str = local::data_dir::Entry::ServerToken.name();
 pub const AGENT_FILE: &str = local::data_dir::Entry::AgentToken.name();

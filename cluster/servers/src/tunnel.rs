@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http_client::reverse::PROTOCOL;
 use http_server::Upgrade;
 use objects::Identity;
-use run::control::Refusal;
+use run_process::control::Refusal;
 use tokio_util::sync::CancellationToken;
 
 #[derive(Clone)]

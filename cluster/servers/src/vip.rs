@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use network::floating::Floating;
-use run::up::leading::Work;
+use run_process::leading::Work;
 
 /// Time after which the kernel removes the address of a killed server.
 const LIFETIME: Duration = Duration::from_secs(3);
@@ -14,7 +14,7 @@ const RENEW_EVERY: Duration = Duration::from_secs(1);
 
 /// The index of the interface for `vip`.
 pub fn interface(vip: IpAddr, own: IpAddr) -> anyhow::Result<u32> {
-    ensure!(run::host::rootless::is_root(), "--vip needs root");
+    ensure!(run_process::host::rootless::is_root(), "--vip needs root");
     ensure!(vip != own, "--vip {vip} is this host's own address; choose a free one");
     network::interfaces::on_link(vip)
         .with_context(|| format!("--vip {vip} is in no subnet of this host (see `ip address`)"))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use http::Method;
 use local::kubernetes::{Api, Refused};
-use run::control::PREFIX;
+use run_process::control::PREFIX;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

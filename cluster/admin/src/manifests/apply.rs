@@ -157,7 +157,7 @@ pub(super) async fn discover(
     root: &str,
     kind: &str,
 ) -> kube::Result<Option<Value>> {
-    let request = axum::http::Request::get(root).body(Vec::new());
+    let request = http::Request::get(root).body(Vec::new());
     let list: Value = match client.request(request.map_err(kube::Error::HttpError)?).await {
         Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
         list => list?,

@@ -16,8 +16,8 @@ use certs::{
 use local::address::{listen, local_url};
 use local::node_name::host_name;
 use run::assembly;
-use run::host::signals::Signals;
-use run::supervisor::Supervisor;
+use run_process::host::signals::Signals;
+use run_process::supervisor::Supervisor;
 use settings::api::alone::Options;
 use test_clusters::envtest;
 
@@ -32,7 +32,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
         tracing::warn!("{warning}");
     }
     envtest::end_with_suite()?;
-    run::host::runtime::serve(serve(options, started))
+    run_process::host::runtime::serve(serve(options, started))
 }
 
 async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {

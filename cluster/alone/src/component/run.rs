@@ -6,8 +6,8 @@ use client::leader::{self, Candidate};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use run::api::component_pages::register_leading;
-use run::host::signals::Signals;
-use run::supervisor::Supervisor;
+use run_process::host::signals::Signals;
+use run_process::supervisor::Supervisor;
 use tokio_util::sync::CancellationToken;
 
 use super::secure_port::SecurePort;
@@ -28,7 +28,7 @@ type Prepare<'a> = Box<
 
 impl Replica<'_> {
     pub fn run(self, prepare: Prepare) -> anyhow::Result<()> {
-        run::host::runtime::serve(self.serve(prepare))
+        run_process::host::runtime::serve(self.serve(prepare))
     }
 
     async fn serve(self, prepare: Prepare<'_>) -> anyhow::Result<()> {

@@ -17,7 +17,7 @@ use http_server::Limits;
 use prometheus_client::registry::Registry;
 use run::api::component_pages::ComponentPages;
 use run::api::delegation::{Delegation, Guard};
-use run::supervisor::Stage;
+use run_process::supervisor::Stage;
 use settings::tls::{self, ALPN};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;

@@ -8,8 +8,8 @@ use local::exit::Usage;
 use local::node_name::host_name;
 use proxy::Notices;
 use proxy::config::{Config, Mode};
-use run::host::signals::Signals;
-use run::supervisor::Supervisor;
+use run_process::host::signals::Signals;
+use run_process::supervisor::Supervisor;
 use rustix::thread::{CapabilitySet, capabilities};
 use tokio::sync::watch;
 
@@ -32,7 +32,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     if options.cleanup {
         return Ok(proxy::remove_all(config.ipvs.excluded)?);
     }
-    run::host::runtime::serve(serve(options, config, warning))
+    run_process::host::runtime::serve(serve(options, config, warning))
 }
 
 async fn serve(options: &Options, config: Config, warning: Option<String>) -> anyhow::Result<()> {

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use run::supervisor::store_failure;
+use run_process::supervisor::store_failure;
 use store::Embedded;
 use store::auth::TokenSpec;
 use store::server::{self, ClientRoutes, ConnectionLimits, Security as Demand};
@@ -25,7 +25,7 @@ use super::tls::MemberTls;
 const MAX_THREADS: usize = 8;
 
 /// The signal that stopped the member.
-pub type Ended = run::host::signals::StopSignal;
+pub type Ended = run_process::host::signals::StopSignal;
 
 /// Runs the member until a signal comes or it fails.
 pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
@@ -38,12 +38,12 @@ pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
         tracing::warn!("{warning}");
     }
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get());
-    run::host::runtime::serve_on(threads.min(MAX_THREADS), serve(settings, program))
+    run_process::host::runtime::serve_on(threads.min(MAX_THREADS), serve(settings, program))
 }
 
 async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
     // Installed first: a signal during the start must also stop in order.
-    let mut signals = run::host::signals::Signals::install()?;
+    let mut signals = run_process::host::signals::Signals::install()?;
     let data_dir = data_dir::prepare(settings, program)?;
     let mut sockets = Sockets::bind(settings).await?;
     let client_urls: Vec<Url> = urls(sockets.clients.iter().chain(&sockets.http));

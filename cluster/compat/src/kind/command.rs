@@ -37,7 +37,7 @@ fn internal_url(cluster: &Cluster) -> anyhow::Result<String> {
         local::nodes::Roster::read(&cluster.local.data_dir)?.isolated.is_some(),
         "the nodes of this cluster have no network of their own; leave out --internal"
     );
-    Ok(run::isolated::api_url(1))
+    Ok(run_isolated::api_url(1))
 }
 
 impl Call {

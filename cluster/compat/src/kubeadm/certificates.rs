@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use run::bootstrap_token::DEFAULT_GROUP;
+use run_admin::bootstrap_token::DEFAULT_GROUP;
 use serde_json::json;
 use servers::SHARED_FILES;
 

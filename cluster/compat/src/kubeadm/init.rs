@@ -80,7 +80,7 @@ impl Init {
             config,
             token_secrets,
             shown_token: shown_token
-                .map_or_else(|| WITHHELD.to_owned(), run::bootstrap_token::Token::reveal),
+                .map_or_else(|| WITHHELD.to_owned(), run_admin::bootstrap_token::Token::reveal),
             certificate_key: arguments.upload_certs.then_some(key),
             hides_key: arguments.skip_certificate_key_print,
         })

@@ -4,7 +4,7 @@ use anyhow::Context;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::{items, text};
-use run::bootstrap_token::{DEFAULT_GROUP, Token, USAGES, expiration, set_usages};
+use run_admin::bootstrap_token::{DEFAULT_GROUP, Token, USAGES, expiration, set_usages};
 use serde_json::{Value, json};
 
 use super::config::{Configuration, texts, yaml};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use local::choice::{ClusterChoice, Intent};
 use local::exit::Usage;
 use local::output::OutputFlag;
-use run::bootstrap_token::{DEFAULT_GROUP, Token, USAGES};
+use run_admin::bootstrap_token::{DEFAULT_GROUP, Token, USAGES};
 use servers::Rotate;
 use settings::flags::duration_or_zero;
 

@@ -9,7 +9,7 @@ use comfy_table::Table;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams};
 use local::output::{self, OutputFlag};
-use run::bootstrap_token::{GROUP_PREFIX, Token};
+use run_admin::bootstrap_token::{GROUP_PREFIX, Token};
 use serde_json::json;
 
 use super::arguments::{Arguments, Command, Create, ids};
@@ -30,7 +30,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let path = arguments.kubeconfig()?;
     let kubeconfig = Kubeconfig::read(&path)?;
-    run::host::runtime::block_on(async {
+    run_process::host::runtime::block_on(async {
         let client = kubeconfig.client("coracle")?;
         let secrets = Api::namespaced(client.clone(), "kube-system");
         match &arguments.command {
@@ -65,11 +65,12 @@ async fn create_token(
     } else {
         token.reveal()
     };
-    let expiration = run::bootstrap_token::expiration(create.ttl).context("--ttl is too long")?;
+    let expiration =
+        run_admin::bootstrap_token::expiration(create.ttl).context("--ttl is too long")?;
     let mut object =
         token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
-    run::bootstrap_token::set_usages(&mut object, &create.usages);
-    run::bootstrap_token::create(client, &object).await.context("cannot create the token")?;
+    run_admin::bootstrap_token::set_usages(&mut object, &create.usages);
+    run_admin::bootstrap_token::create(client, &object).await.context("cannot create the token")?;
     println!("{}", output.trim_end());
     Ok(())
 }
@@ -79,11 +80,12 @@ async fn list(
     files: &[[String; 3]],
     format: OutputFlag,
 ) -> anyhow::Result<()> {
-    let selected = ListParams::default().fields(&format!("type={}", run::bootstrap_token::TYPE));
+    let selected =
+        ListParams::default().fields(&format!("type={}", run_admin::bootstrap_token::TYPE));
     let tokens = secrets.list(&selected).await.context("cannot list tokens")?;
     let mut rows = Vec::new();
     for found in tokens {
-        let field = |key| run::bootstrap_token::field(&found, key);
+        let field = |key| run_admin::bootstrap_token::field(&found, key);
         let token = format!("{}.{}", field("token-id"), field("token-secret"));
         let expires = match field("expiration").as_str() {
             "" => NEVER.to_owned(),
@@ -112,7 +114,7 @@ async fn list(
 async fn delete(secrets: &Api<Secret>, ids: &[&str]) -> anyhow::Result<()> {
     for id in ids {
         let deleted =
-            secrets.delete(&run::bootstrap_token::name(id), &DeleteParams::default()).await;
+            secrets.delete(&run_admin::bootstrap_token::name(id), &DeleteParams::default()).await;
         deleted.with_context(|| format!("cannot delete the token {id}"))?;
         println!("bootstrap token {id:?} deleted");
     }

@@ -99,7 +99,9 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
         None => arguments.choice.existing(Intent::Use)?,
     };
     if arguments.extras.volumes {
-        run::host::rootless::enter_for_files(&local::data_dir::runtime_path(&cluster.data_dir));
+        run_process::host::rootless::enter_for_files(&local::data_dir::runtime_path(
+            &cluster.data_dir,
+        ));
     }
     let (cluster, Arguments { location, keep, .. }) = (Cluster::new(cluster), arguments);
     let begin = || Backup::begin(&cluster, arguments.extras);

@@ -2,7 +2,7 @@
 
 use local::choice::{ClusterChoice, Intent, parse_name};
 use local::progress::Progress;
-use run::stop::{Grace, GraceFlags};
+use run_process::stop::{Grace, GraceFlags};
 
 use super::named::Cluster;
 
@@ -37,7 +37,7 @@ impl Down {
         let limit = self.grace.limit();
         // Before the lock, which the command that waits for the pods has.
         if limit == Some(Grace::NONE) && cluster.require_no_service().is_ok() {
-            run::stop::hurry(&cluster.local.data_dir)?;
+            run_process::stop::hurry(&cluster.local.data_dir)?;
         }
         let _lock = cluster.lock()?;
         let progress = Progress::start(format!("stopping cluster {name}"));

@@ -11,7 +11,7 @@ use anyhow::{Context, bail, ensure};
 use local::choice::{DEFAULT_NAME, LocalCluster, Places};
 use local::data_dir::Entry;
 use local::{data_dir, files, process, sudo, systemd};
-use run::stop::Grace;
+use run_process::stop::Grace;
 
 use super::saved::Saved;
 
@@ -164,7 +164,7 @@ impl Cluster {
         show: &(dyn Fn(&str) + Sync),
     ) -> anyhow::Result<()> {
         self.require_no_service()?;
-        run::stop::cluster(&self.local.data_dir, limit, show)
+        run_process::stop::cluster(&self.local.data_dir, limit, show)
     }
 
     pub(super) fn require_no_service(&self) -> anyhow::Result<()> {

@@ -11,8 +11,8 @@ use local::progress::Progress;
 use local::service::unit::Service;
 use local::{data_dir, files, output, process};
 use run::clean::eraser::{self, Eraser};
-use run::host::sudo_user::KubeconfigCopy;
-use run::stop::Grace;
+use run_process::host::sudo_user::KubeconfigCopy;
+use run_process::stop::Grace;
 use serde_json::Value;
 use settings::Record;
 

@@ -57,7 +57,7 @@ pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
         report(Finding::skipped("cluster", reason));
         return false;
     }
-    let state = run::endpoint::state(path).unwrap_or_default();
+    let state = run_process::endpoint::state(path).unwrap_or_default();
     for fault in state.faults.get("apiserver").into_iter().flatten() {
         let cause = format!("{}: {}", fault.subject, fault.message);
         let fix = format!("coracle status --data-dir {}  # on each server", quoted(path));

@@ -67,7 +67,7 @@ pub fn host_report(path: &Path) -> String {
 }
 
 fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {
-    let is_root = run::host::rootless::is_root();
+    let is_root = run_process::host::rootless::is_root();
     // First: it forks, which a process with threads must not.
     let abilities = containers::check(is_root);
     let (running, network) =

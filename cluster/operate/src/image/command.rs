@@ -9,8 +9,8 @@ use kubelet_lite::RuntimeKind;
 use local::choice::{ClusterChoice, Intent, LocalCluster};
 use local::data_dir::{BOOTSTRAP_KUBECONFIG, images_path, runtime_path};
 use local::output::OutputFlag;
-use run::host::rootless;
-use run::host::runtime::block_on;
+use run_process::host::rootless;
+use run_process::host::runtime::block_on;
 use settings::node::registries::RegistryOptions;
 
 use super::archive::{Archive, Engine};

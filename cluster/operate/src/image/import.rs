@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use container_runtime::cri::ImageService;
 use container_runtime::image::{self, ImageRecord, Reference, Store, decompress};
 use local::progress::Progress;
-use run::host::runtime::block_on;
+use run_process::host::runtime::block_on;
 
 use super::archive::Archive;
 use super::list::names;

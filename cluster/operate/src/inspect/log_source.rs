@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, ensure};
 use local::choice::LocalCluster;
 use local::{data_dir, systemd};
-use run::built_in::recent::Line;
-use run::endpoint;
+use run_process::built_in::recent::Line;
+use run_process::endpoint;
 
 const MAX_LINE_BYTES: u64 = 64 * 1024;
 /// The end of the journal that is read.

@@ -7,9 +7,9 @@ use anyhow::{Context, bail};
 use local::choice::{ClusterChoice, Intent, LocalCluster};
 use local::exit::Usage;
 use local::output::printable;
-use run::built_in::KINDS;
-use run::built_in::recent::Line;
-use run::endpoint;
+use run_process::built_in::KINDS;
+use run_process::built_in::recent::Line;
+use run_process::endpoint;
 
 use super::log_source::Source;
 

@@ -12,7 +12,7 @@ use local::control_planes::IsolatedPlanes;
 use local::kubernetes::{Api, elements, text};
 use local::nodes::Roster;
 use local::{data_dir, files, quote};
-use run::endpoint::{self, Address, NodeState, PartState};
+use run_process::endpoint::{self, Address, NodeState, PartState};
 use serde::Serialize;
 use serde_json::Value;
 use store::AlarmKind;
@@ -201,7 +201,7 @@ impl Survey<'_, '_> {
             }
         };
         let mut message = "it does not run".to_owned();
-        if run::data_plane::of_stopped_nodes().contains(self.path) {
+        if run_data_plane::of_stopped_nodes().contains(self.path) {
             message += "; its data plane does, and keeps its ports until `coracle clean --data-dir` ends it with the pods";
         }
         self.add(role, "Stopped", &message, &start);

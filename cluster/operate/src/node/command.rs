@@ -7,8 +7,8 @@ use anyhow::ensure;
 use local::choice::{ClusterChoice, Intent, LocalCluster};
 use local::nodes::LocalNode;
 use local::output::{self, OutputFlag};
-use run::endpoint::{self, NodeClient, NodeRequest, NodeState};
-use run::stop::{self, GraceFlags};
+use run_process::endpoint::{self, NodeClient, NodeRequest, NodeState};
+use run_process::stop::{self, GraceFlags};
 
 /// Arguments of `coracle node`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -160,7 +160,7 @@ fn list(cluster: &LocalCluster, format: OutputFlag) -> anyhow::Result<()> {
     let states = endpoint::state(&cluster.data_dir).map(|state| state.nodes).unwrap_or_default();
     let nodes = Vec::from_iter(local::nodes::list(cluster)?.into_iter().map(|node| {
         // Further nodes outlive a killed process.
-        let runs = node.running || run::isolated::is_running(&roster.directory(path, node.number));
+        let runs = node.running || run_isolated::is_running(&roster.directory(path, node.number));
         let listed = if runs { NodeState::Running } else { NodeState::Stopped };
         let state = states.get(&node.name).copied().unwrap_or(listed);
         Row { node: LocalNode { running: state != NodeState::Stopped, ..node }, state }

@@ -8,7 +8,7 @@ use anyhow::Context;
 use local::choice::LocalCluster;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal};
-use run::endpoint::{NodeClient, NodeRequest};
+use run_process::endpoint::{NodeClient, NodeRequest};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 /// The variables that say something about the terminal, and nothing about the machine.

@@ -8,7 +8,7 @@ use local::data_dir::{self, Entry};
 use local::progress::Progress;
 use local::service::unit::Service;
 use local::{files, node_name, process};
-use run::host::rootless;
+use run_process::host::rootless;
 use settings::kinds::Kind;
 use settings::{Record, Recorded};
 

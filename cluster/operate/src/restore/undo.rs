@@ -8,7 +8,7 @@ use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry, IMAGES, SERVER, STORE, VOLUMES};
 use local::progress::Progress;
 use local::{files, process};
-use run::host::rootless;
+use run_process::host::rootless;
 use settings::Record;
 use settings::cluster::volume_disks::Applicant;
 

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use local::output;
-use run::host::signals::Signals;
+use run_process::host::signals::Signals;
 
 use super::Streams;
 use super::hook::{Hook, Hooks};

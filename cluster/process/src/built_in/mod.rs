@@ -11,10 +11,7 @@
 mod board;
 mod catalog;
 pub mod log;
-pub mod ports;
 pub mod recent;
-pub mod service_proxy;
-pub mod workloads;
 
 pub use self::board::{Board, Report};
 pub use self::catalog::{APISERVER, CONTROLLERS, DNS, EDGE, ETCD, KINDS, Kind, PROXY, SCHEDULER};

@@ -25,12 +25,12 @@ use super::messages::{
 use super::{NodeControl, NodeState};
 use crate::built_in::recent::{Excerpt, RECENT};
 use crate::control::{Refusal, mount};
+use crate::faults::Faults;
 use crate::host::socket;
-use crate::isolated::inside;
-use crate::node::shutdown::RealNodes;
+use crate::inside;
+use crate::stop::RealNodes;
 use crate::stop::Stopper;
 use crate::supervisor::Supervisor;
-use crate::up::preload::Faults;
 
 /// For the store, which needs a quorum to tell its alarms.
 const ALARM_TIMEOUT: Duration = Duration::from_secs(3);

@@ -6,6 +6,11 @@ use anyhow::Context;
 use futures::future::OptionFuture;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+/// The end of a cluster that did not wait for its parts.
+#[derive(Debug, thiserror::Error)]
+#[error("stopped at once by a second {0}")]
+pub struct StoppedAtOnce(pub StopSignal);
+
 pub struct Signals {
     interrupt: Signal,
     terminate: Signal,

@@ -13,9 +13,11 @@
 mod commands;
 mod grace;
 mod nodes;
+mod real_nodes;
 mod routine;
 
 pub use self::commands::{cluster, for_restart, hurry, show_progress};
 pub use self::grace::{Grace, GraceFlags};
-pub(crate) use self::nodes::Node;
-pub(crate) use self::routine::{PodFate, Stopper};
+pub use self::nodes::Node;
+pub use self::real_nodes::RealNodes;
+pub use self::routine::{PodFate, Stopper};

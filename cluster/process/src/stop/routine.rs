@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use super::{Grace, Node};
 use crate::endpoint::StopRequest;
 use crate::host::signals::Signals;
-use crate::isolated::inside;
-use crate::node::shutdown::RealNodes;
+use crate::inside;
+use crate::stop::RealNodes;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for the API to get the exit codes. It may be down already.
@@ -69,7 +69,7 @@ impl Stopper {
     }
 
     /// Notes that the process is to stop, and returns true the first time. A later request can only hurry the stop.
-    pub fn request(&self, request: StopRequest) -> bool {
+    pub(crate) fn request(&self, request: StopRequest) -> bool {
         let mut is_first = false;
         self.state.send_modify(|state| {
             is_first = !std::mem::replace(&mut state.has_begun, true);

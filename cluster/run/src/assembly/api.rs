@@ -7,10 +7,9 @@ use anyhow::Context;
 use apiserver::{ApiServer, Config};
 use axum::Router;
 use certs::LiveServer;
+use run_process::supervisor::{Stage, Supervisor};
 use settings::api::ApiSettings;
 use tokio::net::TcpListener;
-
-use crate::supervisor::{Stage, Supervisor};
 
 /// `own` has the role's store, addresses and keys, and `settings.access` opened with the role's authorities.
 pub async fn start(

@@ -2,10 +2,10 @@
 
 use container_runtime::containers::{self, delegation};
 use container_runtime::detect;
+use run_process::host::rootless::{self, Abilities, NoIds};
 
 use super::finding::{Finding, quoted};
 use super::packages::Package;
-use crate::host::rootless::{self, Abilities, NoIds};
 
 const NAMESPACES: &str = "namespaces";
 const CGROUPS: &str = "cgroups";

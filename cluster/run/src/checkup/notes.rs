@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use run_process::host::rootless::{self, Abilities};
+
 use super::finding::{Finding, Status};
 use super::{clock, containers, disk, kernel, proxies, routes};
-use crate::host::rootless::{self, Abilities};
 use crate::node::pod_network::PodNetwork;
 
 /// Interval at which the host's routes are read again: a VPN connects at any time.

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use container_runtime::containers::leftovers::Leftover;
 use local::choice::{ClusterChoice, Intent, parse_name};
+use run_process::host::runtime::block_on;
+use run_process::stop::{Grace, GraceFlags};
 
 use super::pods::halt_pods;
 use super::record::{self, Entry};
@@ -12,8 +14,6 @@ use super::removal::{Removal, remove_cluster, remove_temporary, remove_traces, t
 use super::rootless;
 use super::survey::{Cluster, survey};
 use super::verdict::Verdict;
-use crate::host::runtime::block_on;
-use crate::stop::{Grace, GraceFlags};
 
 /// Flags of `coracle clean`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -39,7 +39,7 @@ pub fn run(Arguments { cluster, data_dir, grace }: Arguments) -> anyhow::Result<
 
 /// Removes what all dead clusters have left.
 async fn clean_host() -> anyhow::Result<()> {
-    let _lock = crate::host::lock::HostLock::take()?;
+    let _lock = run_process::host::lock::HostLock::take()?;
     let (mut removed, mut result) = (0, Ok(()));
     for cluster in survey(None) {
         if !matches!(cluster.verdict, Verdict::Dead | Verdict::Unclaimed) {
@@ -77,7 +77,7 @@ fn clean_directory(directory: &Path, limit: Grace) -> anyhow::Result<()> {
     let is_data_dir = local::data_dir::exists(directory);
     let lock = is_data_dir.then(|| local::data_dir::hold(directory)).transpose()?;
     if is_data_dir {
-        crate::host::rootless::enter_for_removal(&runtime_dir);
+        run_process::host::rootless::enter_for_removal(&runtime_dir);
     }
     if local::data_dir::is_temporary(directory) {
         drop(lock);
@@ -110,7 +110,7 @@ fn clean_directory(directory: &Path, limit: Grace) -> anyhow::Result<()> {
         report(removal)?;
     }
     if is_data_dir {
-        crate::isolated::sweep(directory);
+        run_isolated::sweep(directory);
     }
     if removed == 0 {
         println!("nothing to remove");

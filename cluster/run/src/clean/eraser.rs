@@ -14,8 +14,7 @@ use kubelet_lite::runtime::host::{mounts, tree};
 use local::data_dir::volumes::users;
 use local::data_dir::{self, Entry, HALF_REMOVED, OnRemoval, matches};
 use local::files::{self, cannot};
-
-use crate::host::rootless;
+use run_process::host::rootless;
 
 /// Entries that tell about others, in the order of their removal after those.
 const LAST: [Entry; 5] =

@@ -11,9 +11,9 @@ use kubelet_lite::shutdown::Halt;
 use local::data_dir::Entry;
 use local::files;
 use network::Names;
+use run_process::stop::{Grace, Node, Stopper};
 
 use crate::node::pod_network::PodNetwork;
-use crate::stop::{Grace, Node, Stopper};
 
 /// Adopts the pods of a runtime, stops them, and removes them with their network.
 pub async fn stop_pods(

@@ -76,6 +76,6 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let lock = std::io::stdin();
     while flock(&lock, FlockOperation::LockExclusive) == Err(Errno::INTR) {}
     let data_dir = Path::new(&data_dir);
-    crate::host::rootless::enter_for_removal(&data_dir.join("runtime"));
+    run_process::host::rootless::enter_for_removal(&data_dir.join("runtime"));
     local::exit::of_result(super::remove_temporary(data_dir))
 }

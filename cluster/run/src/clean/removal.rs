@@ -7,16 +7,16 @@ use container_runtime::containers::leftovers::{self, Leftover};
 use local::sudo::SudoUser;
 use local::{data_dir, files};
 use network::Names;
+use run_process::host::rootless;
+use run_process::host::runtime::block_on;
+use run_process::host::sudo_user::KubeconfigCopy;
+use run_process::stop::Grace;
 
 use super::pods::stop_pods;
 use super::record;
 use super::survey::Cluster;
 use super::verdict::Verdict;
-use crate::host::rootless;
-use crate::host::runtime::block_on;
-use crate::host::sudo_user::KubeconfigCopy;
 use crate::node::pod_network::PodNetwork;
-use crate::stop::Grace;
 
 /// Result of an attempt to remove a cluster's traces.
 pub struct Removal {
@@ -72,9 +72,9 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     let ended = match runtime_dir {
         Some(runtime_dir) => {
             let data_dir = files::parent(runtime_dir).to_owned();
-            tokio::task::spawn_blocking(move || crate::isolated::sweep(&data_dir)).await?;
-            crate::data_plane::await_orphans(runtime_dir).await;
-            crate::data_plane::end(runtime_dir).await
+            tokio::task::spawn_blocking(move || run_isolated::sweep(&data_dir)).await?;
+            run_data_plane::await_orphans(runtime_dir).await;
+            run_data_plane::end(runtime_dir).await
         }
         // It ends by itself when its bridge goes.
         None => Vec::new(),
@@ -156,7 +156,7 @@ pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
 pub fn remove_temporary(data_dir: &Path) -> anyhow::Result<()> {
     let runtime_dir = data_dir.join("runtime");
     let mut result = Ok(());
-    crate::isolated::sweep(data_dir);
+    run_isolated::sweep(data_dir);
     for names in tags_of(&runtime_dir) {
         let removal = block_on(remove_traces(&names, Some(&runtime_dir)));
         result = result.and(removal.and_then(|removal| removal.result));

@@ -8,6 +8,3 @@ mod tunnels;
 
 pub use self::network::{inherited_ranges, ranges};
 pub use self::run::{Joining, run, run_joining};
-
-pub(crate) const API_ENDPOINTS: &str =
-    "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes";

@@ -19,6 +19,14 @@ use kubelet_lite::node::host::HostState;
 use kubelet_lite::{ClusterDns, Kubelet, KubeletConfig, Nodes, RuntimeKind, eviction};
 use local::address::{advertised_address, listen};
 use local::node_name::{certified_name, host_name};
+use run_process::built_in::Board;
+use run_process::endpoint::{Endpoint, Facts};
+use run_process::host::signals::{Signals, StoppedAtOnce};
+use run_process::host::watch::{Addressing, HostWatch, rerun};
+use run_process::inside;
+use run_process::stop::RealNodes;
+use run_process::stop::{Grace, PodFate, Stopper};
+use run_process::supervisor::{Stage, Supervisor};
 use settings::kinds::owned;
 use settings::kubelet::options::Options;
 use tokio::net::TcpListener;
@@ -27,22 +35,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::serving::{self, Serving};
 use super::tunnels::{Tunnels, api_beyond_nat};
-use crate::built_in::Board;
-use crate::built_in::ports::Exposure;
-use crate::built_in::service_proxy::ProxyPorts;
-use crate::endpoint::{Endpoint, Facts};
-use crate::host::signals::Signals;
-use crate::host::watch::{Addressing, HostWatch, rerun};
-use crate::isolated::inside;
 use crate::node::overlay::Overlay;
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, check_runtime, containers_node, runtime_kind,
 };
 use crate::node::pod_network::PodNetwork;
-use crate::node::shutdown::RealNodes;
-use crate::stop::{Grace, PodFate, Stopper};
-use crate::supervisor::{Stage, Supervisor};
-use crate::up::life::StoppedAtOnce;
+use crate::node::ports::Exposure;
+use crate::node::service_proxy::ProxyPorts;
 
 /// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
@@ -68,7 +67,7 @@ pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
     }
     let options = &options;
     check_runtime(options.containers.kind(options.runtime), &options.root_dir.join("runtime"))?;
-    crate::host::runtime::serve(serve(options, joining))
+    run_process::host::runtime::serve(serve(options, joining))
 }
 
 async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
@@ -79,7 +78,7 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
     let node_ip = options.node_ip.unwrap_or_else(|| advertised_address(options.address));
     let is_fixed = options.node_ip.is_some() || !options.address.is_unspecified();
     let addressing = if is_fixed { Addressing::Fixed } else { Addressing::WithOthers };
-    let host = crate::host::watch::start(node_ip, addressing);
+    let host = run_process::host::watch::start(node_ip, addressing);
     let address = SocketAddr::new(options.address, options.port);
     let listener = listen(address, "--address and --port").await?;
     let supervisor = Supervisor::default();
@@ -127,7 +126,7 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
     let stop = async {
         tasks.stop().await;
         if pods != PodFate::Kept {
-            crate::data_plane::end(&options.root_dir.join("runtime")).await;
+            run_data_plane::end(&options.root_dir.join("runtime")).await;
         }
         if pods == PodFate::Removed {
             if let Err(error) = remove_rules(&options.root_dir.join("runtime")).await {
@@ -237,7 +236,7 @@ impl Node<'_> {
             )
             .await;
         } else {
-            crate::data_plane::end(&runtime).await;
+            run_data_plane::end(&runtime).await;
         }
         if runs_containers && !inside::is_inside() {
             tracing::info!("other machines reach {}", crate::node::exposure::workloads());

@@ -14,12 +14,11 @@ use certs::{LiveServer, PairFiles, Protocol, RevocationFile, Revocations, Server
 use http_server::{Limits, Security};
 use kubelet_lite::{KubeletServer, Nodes};
 use local::address::listen;
+use run_process::supervisor::{Stage, Supervisor};
 use settings::tls::{ALPN, optional_clients};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-
-use crate::supervisor::{Stage, Supervisor};
 
 /// Time for the cluster to issue a serving certificate before a self-signed one stands in. Upstream's
 /// control plane approves none by itself, and verifies none unless it is told to.

@@ -15,11 +15,10 @@ use client::https::Kubeconfig;
 use http_client::reverse::{self, PROTOCOL};
 use http_client::{Connector, Proxy, Versions};
 use hyper_util::rt::TokioIo;
+use run_process::control::PREFIX;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
-
-use crate::control::PREFIX;
 
 /// Interval at which the list of servers is read again.
 const LIST_INTERVAL: Duration = Duration::from_secs(5);
@@ -107,7 +106,8 @@ pub async fn api_beyond_nat(
     directory: &Path,
 ) -> Option<SocketAddr> {
     let file = directory.join("api-beyond-nat");
-    let slice = timeout(PROBE_TIMEOUT, kubelet_lite::rest::get(client, super::API_ENDPOINTS)).await;
+    let slice =
+        timeout(PROBE_TIMEOUT, kubelet_lite::rest::get(client, run_admin::API_ENDPOINTS)).await;
     let Ok(Ok(slice)) = slice else { return base::textfile::read(&file).ok()?.parse().ok() };
     let address = probe(kubeconfig, &slice).await;
     let noted = match address {

@@ -5,9 +5,8 @@ use std::time::Duration;
 use client::built_in::LABEL;
 use kubelet_lite::rest::{self, PatchKind};
 use network::isolation::MACHINE_NAMES;
+use run_process::supervisor::Stage;
 use serde_json::{Value, json};
-
-use crate::supervisor::Stage;
 
 const LIST: &str = "/api/v1/namespaces/kube-public/configmaps";
 const NAME: &str = "local-registry-hosting";

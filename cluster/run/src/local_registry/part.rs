@@ -17,12 +17,12 @@ use image_registry::prune::sweep;
 use image_registry::storage::Storage;
 use kubelet_lite::checkpoint::blocking;
 use network::node_netns;
+use run_process::supervisor::Stage;
 use settings::cluster::registry::LocalRegistryOptions;
 use tokio_util::sync::CancellationToken;
 
 use super::hosting;
 use crate::node::pod_network::PodNetwork;
-use crate::supervisor::Stage;
 
 /// A connection also holds the file that it reads or writes.
 const LIMITS: Limits =

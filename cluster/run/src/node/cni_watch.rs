@@ -35,7 +35,7 @@ pub async fn follow(directory: &Path, network: &PodNetwork, uses_plug_in: bool) 
         let found = plug_in_configuration(directory);
         if let Some(path) = found.as_ref().filter(|_| found == seen) {
             tracing::warn!("{} replaces the built-in pod network; starting again", path.display());
-            return tracing::error!("{:#}", crate::host::shell::start_again());
+            return tracing::error!("{:#}", run_process::host::shell::start_again());
         }
         seen = found;
     }

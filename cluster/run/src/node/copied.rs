@@ -14,11 +14,11 @@ use kubelet_lite::runtime::host::tree;
 use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
+use run_process::host::socket;
 use settings::node::network::AssignedRanges;
 
 use super::pod_network::PodNetwork;
 use crate::clean;
-use crate::host::socket;
 
 /// The owner of a tag that a directory has only by being a copy.
 pub(super) enum Owner {

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use kubelet_lite::layout::Layout;
 use kubelet_lite::logs::place::LogPlace;
+use run_process::host::rootless;
 use settings::node::logs::{PODS, PodLogOptions, fault};
 
 use super::pod_network::PodNetwork;
-use crate::host::rootless;
 
 /// The place for a node, and a note if it is not the one that was meant. Creates the directories: a
 /// shipper may start before all other pods, and mount them.

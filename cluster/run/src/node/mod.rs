@@ -11,5 +11,6 @@ mod moved_pods;
 pub mod overlay;
 pub mod plan;
 pub mod pod_network;
+pub mod ports;
+pub mod service_proxy;
 pub mod services;
-pub mod shutdown;

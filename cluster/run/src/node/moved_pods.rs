@@ -4,9 +4,9 @@ use std::path::Path;
 
 use anyhow::Context;
 use container_runtime::containers::leftovers::Shim;
+use run_process::stop::Grace;
 
 use super::pod_network::PodNetwork;
-use crate::stop::Grace;
 
 /// Stops pods that were started under another path, so that the kubelet starts them again: their shims
 /// could neither start containers nor record exits. The bridge goes with them.

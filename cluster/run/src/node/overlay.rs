@@ -7,11 +7,11 @@ use kubelet_lite::node::host::HostState;
 use local::address::advertised_address;
 use pod_network::Role;
 use pod_network::kubernetes::Cluster;
+use run_process::host::watch::{HostWatch, rerun};
 use settings::node::network::NetworkOptions;
 use tokio_util::sync::CancellationToken;
 
 use super::pod_network::PodNetwork;
-use crate::host::watch::{HostWatch, rerun};
 
 /// The built-in network between hosts, on one node.
 #[derive(Clone)]

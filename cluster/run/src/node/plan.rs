@@ -13,13 +13,13 @@ use kubelet_lite::hollow::Hollow;
 use kubelet_lite::runtime::Runtime;
 use kubelet_lite::{KubeletConfig, RuntimeKind};
 use network::Names;
+use run_process::host::rootless;
+use run_process::host::watch::HostWatch;
 use settings::node::network::{AssignedRanges, NetworkOptions};
 use settings::node::runtime::RuntimeOptions;
 
 use super::pod_network::{self, PodNetwork};
 use crate::checkup;
-use crate::host::rootless;
-use crate::host::watch::HostWatch;
 
 /// Address range of simulated pods. It is never routed, so any private range works.
 pub const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);

@@ -13,13 +13,13 @@ use controller_manager::PodRanges;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use network::cidr::{clashes, overlaps};
 use network::{Names, forwarding, ipv6, node_netns};
+use run_process::host::lock::HostLock;
+use run_process::stop::Grace;
 use serde::{Deserialize, Serialize};
 use settings::node::network::{AssignedRanges, NetworkOptions};
 
 use super::copied;
 use crate::clean;
-use crate::host::lock::HostLock;
-use crate::stop::Grace;
 
 pub const FILE: &str = "network.json";
 
@@ -52,7 +52,7 @@ impl PodNetwork {
         options: &NetworkOptions,
     ) -> anyhow::Result<Self> {
         let uses_cni = options.cni().is_some();
-        let is_further = crate::isolated::inside::shared().is_some();
+        let is_further = run_process::inside::shared().is_some();
         anyhow::ensure!(!uses_cni || !node_netns::is_separate(), "--cni-conf-dir needs root");
         if options.no_firewall_rules {
             network::firewall::forbid_admission();

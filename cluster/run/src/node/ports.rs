@@ -15,11 +15,11 @@ use futures::future::join_all;
 use http_server::budget::Purpose;
 use http_server::{Client, Limits, Security};
 use ipnet::IpNet;
+use run_process::host::watch::HostWatch;
 use settings::node::metrics::MetricsOptions;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::host::watch::HostWatch;
 use crate::node::pod_network::PodNetwork;
 
 /// Probes and scrapers are few, and none is worth waiting for.

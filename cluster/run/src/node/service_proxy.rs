@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use kubelet_lite::built_in::Port;
 use proxy::Pages;
 use proxy::config::Config;
+use run_process::built_in::{Board, PROXY, Report};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::ports::{Bound, Exposure};
-use super::{Board, PROXY, Report};
 
 const HEALTH_PORT: u16 = 10256;
 const METRICS_PORT: u16 = 10249;

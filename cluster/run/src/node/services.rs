@@ -5,15 +5,15 @@ use std::path::Path;
 use kube::Client;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, policy};
+use run_data_plane::{Dns, Legacy, Plan, User};
+use run_process::inside;
+use run_process::supervisor::Stage;
 use settings::cluster::kept_ranges::SERVICE_CIDR;
 use settings::node::proxy_arguments::ProxyArguments;
 use tokio_util::sync::CancellationToken;
 
 use super::pod_network::PodNetwork;
-use crate::built_in::service_proxy::ProxyPorts;
-use crate::data_plane::{Dns, Legacy, Plan, User};
-use crate::isolated::inside;
-use crate::supervisor::Stage;
+use crate::node::service_proxy::ProxyPorts;
 
 #[derive(Clone)]
 pub struct Ways {

@@ -4,11 +4,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use client::{EventRecorder, EventType};
+use run_process::supervisor::Stage;
 
 use super::announce;
 use super::control_plane::ControlPlane;
 use crate::node::pod_network::PodNetwork;
-use crate::supervisor::Stage;
 
 pub fn follow(stage: &Stage, cluster: &ControlPlane, runtime_dir: &Path, events: EventRecorder) {
     let (mut host, mut current) = (cluster.host.clone(), cluster.node_address);

@@ -7,12 +7,11 @@ use std::time::Duration;
 use controller_manager::next_time;
 use local::choice::{CLUSTER_VARIABLE, DATA_DIR_VARIABLE};
 use local::process;
+use run_process::endpoint::Fault;
+use run_process::faults::Reporter;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::of_server::BackupSchedule;
-
-use super::preload::Reporter;
-use crate::endpoint::Fault;
-use crate::supervisor::Stage;
 
 const PART: &str = "backups";
 const INCOMPLETE: &str = "--allow-incomplete";

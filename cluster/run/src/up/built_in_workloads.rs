@@ -15,12 +15,11 @@ use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client};
 use kubelet_lite::rest::{self, PatchKind};
 use objects::fields::{items, text};
+use run_process::built_in::{DNS, Kind, PROXY};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-
-use super::{DNS, Kind, PROXY};
 
 const RETRY: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::from_secs(30) };
 /// Time without pods after which the object goes. Pods that were deleted are back much sooner.

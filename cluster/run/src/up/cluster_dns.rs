@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use dns::addon::{DOMAIN, Publication};
 use kubelet_lite::ClusterDns;
+use run_data_plane::Dns;
 use settings::cluster::Settings;
 use tokio::time::timeout;
 
 use super::control_plane::ControlPlane;
-use crate::data_plane::Dns;
 use crate::node::dns_service;
 use crate::node::plan::NodePlan;
 

@@ -11,12 +11,12 @@ use client::built_in::LABEL;
 use kubelet_lite::node::host::HostState;
 use kubelet_lite::rest::{self, PatchKind};
 use objects::fields::text;
+use run_process::host::watch::rerun;
+use run_process::supervisor::Stage;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
-use crate::host::watch::rerun;
-use crate::supervisor::Stage;
 
 const LIST: &str = "/api/v1/namespaces/kube-public/configmaps";
 const NAME: &str = "cluster-info";

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use anyhow::Context;
+use client::leader::IsAlone;
 use settings::cluster::Settings;
 use store::{Embedded, Store};
 
@@ -53,6 +54,15 @@ impl ClusterStore {
         }
     }
 
+    /// Tells a holder of a Lease whether other servers exist.
+    ///
+    /// A joining server is a member before it votes, so the Lease is short again by the time that it could lead.
+    /// An external store does not tell who shares it.
+    pub fn is_only_server(&self) -> IsAlone {
+        let member = self.member();
+        Arc::new(move || member.upgrade().is_some_and(|member| member.known_members().len() == 1))
+    }
+
     /// True while the alarm for a lack of space is raised. An external store does not tell.
     pub fn is_read_only(&self) -> bool {
         let Self::Member(store) = self else { return false };
@@ -72,7 +82,7 @@ impl ClusterStore {
     /// Waits until the store fails for good. An external one can always come back.
     pub async fn failed(&self) -> anyhow::Error {
         let Self::Member(store) = self else { return std::future::pending().await };
-        crate::supervisor::store_failure(store).await
+        run_process::supervisor::store_failure(store).await
     }
 
     pub async fn shutdown(&self) {

@@ -5,6 +5,11 @@ use std::time::Instant;
 use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
 use local::node_name;
+use run_isolated::choice::choose;
+use run_process::host::rootless;
+use run_process::host::signals::{Signals, StoppedAtOnce};
+use run_process::inside;
+use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
 use settings::cluster::service_ranges;
 
@@ -12,7 +17,7 @@ use super::cluster_store::ClusterStore;
 use super::contexts::{Contexts, RenewContexts};
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
-use super::life::{self, StoppedAtOnce};
+use super::life;
 use super::listeners::Listeners;
 use super::nodes::Nodes;
 use super::pki::{Pki, PkiConfig};
@@ -21,17 +26,13 @@ use super::role::Role;
 use super::tls::Tls;
 use super::workloads::{install_class, simulate_add_ons};
 use crate::clean;
-use crate::host::rootless;
-use crate::host::signals::Signals;
-use crate::isolated::{self, inside};
-use crate::supervisor::{Stage, Supervisor};
 
 /// The settings with the version of Kubernetes that the directory has run as, unless they raise it.
 pub fn keeping_version(
     record: &settings::Record,
     data_dir: &std::path::Path,
 ) -> anyhow::Result<settings::Record> {
-    match super::identity::has_run(data_dir) && !record.is_temporary() && !inside::is_inside() {
+    match local::identity::has_run(data_dir) && !record.is_temporary() && !inside::is_inside() {
         true => record.keeping_version(data_dir),
         false => Ok(record.clone()),
     }
@@ -43,7 +44,7 @@ pub fn run(record: &settings::Record, renew_contexts: RenewContexts) -> anyhow::
     let data_dir = DataDir::open(&options)?;
     if !inside::is_inside() {
         settings::cluster::volume_disks::take_mounted(data_dir.path(), record)?;
-        let chosen = isolated::choose(&keeping_version(record, data_dir.path())?, data_dir.path())?;
+        let chosen = choose(&keeping_version(record, data_dir.path())?, data_dir.path())?;
         if chosen != *record {
             options = Settings::of(&chosen)?;
         }
@@ -64,7 +65,7 @@ pub fn run(record: &settings::Record, renew_contexts: RenewContexts) -> anyhow::
     }
     let role = Alone { options: &options, data_dir: &data_dir, renew_contexts };
     let result = match options.is_isolated() {
-        true => isolated::run(&options, &data_dir, preload, started, renew_contexts),
+        true => super::isolated::run(&options, &data_dir, preload, started, renew_contexts),
         false => life::run(&role, &Supervisor::default(), &options, &data_dir, preload, started),
     };
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use local::data_dir::Entry;
-
-use crate::host::sudo_user::KubeconfigCopy;
-use crate::supervisor::Stage;
+use run_process::host::sudo_user::KubeconfigCopy;
+use run_process::supervisor::Stage;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The cause may last, as a read-only file does.

@@ -11,6 +11,11 @@ use client::Connector;
 use kubelet_lite::RuntimeKind;
 use objects::Identity;
 use prometheus_client::registry::Registry;
+use run_process::built_in::{Board, CONTROLLERS, Kind, SCHEDULER};
+use run_process::control::mount;
+use run_process::host::watch::HostWatch;
+use run_process::leading::{Work, lead};
+use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
 use store::Embedded;
 use store::server::{ClientRoutes, ConnectionLimits, serve, serve_peers};
@@ -18,9 +23,9 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::built_in_workloads;
 use super::cluster_store::{self, ClusterStore};
 use super::directory::DataDir;
-use super::leading::{Work, lead};
 use super::listeners::EtcdListeners;
 use super::part_ports::Component;
 use super::rotation::PkiStatus;
@@ -29,10 +34,6 @@ use crate::api::admin;
 use crate::api::authority::FilesAuthority;
 use crate::api::component_pages::{CONTROLLERS_PORT, SCHEDULER_PORT};
 use crate::assembly;
-use crate::built_in::{Board, CONTROLLERS, Kind, SCHEDULER, workloads};
-use crate::control::mount;
-use crate::host::watch::HostWatch;
-use crate::supervisor::{Stage, Supervisor};
 
 /// Listeners of the control plane.
 pub struct Sockets {
@@ -125,7 +126,7 @@ impl ControlPlane {
             if options.host.is_server {
                 let client =
                     connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
-                lead(&components, name, client, &options.host.name, &store, work);
+                lead(&components, name, client, &options.host.name, store.is_only_server(), work);
             } else {
                 components.part(name, work, |work, stop| work(stop));
             }
@@ -145,7 +146,7 @@ impl ControlPlane {
             let mut metrics = Registry::default();
             controllers.metrics =
                 is_real.then(|| controller_manager::Metrics::register(&mut metrics));
-            let beside = workloads::Config {
+            let beside = built_in_workloads::Config {
                 client: admin(&connector),
                 host: options.host.name.clone(),
                 ready: ready.clone(),
@@ -237,12 +238,12 @@ impl ControlPlane {
 /// The controllers, and beside them the workloads of built-in parts.
 async fn control(
     controllers: controller_manager::Config,
-    beside: workloads::Config,
+    beside: built_in_workloads::Config,
     stop: CancellationToken,
 ) {
     tokio::select! {
         () = controller_manager::run(controllers, stop.clone()) => {}
-        () = workloads::run(beside, stop.clone()) => {}
+        () = built_in_workloads::run(beside, stop.clone()) => {}
     }
 }
 

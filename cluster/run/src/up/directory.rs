@@ -8,11 +8,11 @@ use local::data_dir::{
     BOOTSTRAP_KUBECONFIG, Entry, LOCK, TEMPORARY_PREFIX, claim, is_temporary, or_default,
     runtime_path, store_path,
 };
+use run_process::inside;
 use settings::cluster::Settings;
 use tempfile::TempDir;
 
 use crate::clean::Reaper;
-use crate::isolated::inside;
 
 /// A data directory, locked by this process until dropped.
 pub struct DataDir {

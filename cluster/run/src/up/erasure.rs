@@ -11,12 +11,12 @@ use std::time::Duration;
 use anyhow::Context;
 use apiserver::{REWRITE_DONE, REWRITE_KEY};
 use base::file::{PRIVATE, Survives};
+use run_process::supervisor::Stage;
 use store::{Embedded, KeyRange, RangeRequest, Store, WatchRequest};
 
 use super::cluster_store::ClusterStore;
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
-use crate::supervisor::Stage;
 
 /// In the store's directory: the revision of the last rewrite whose former values are gone.
 const FILE: &str = "erased";

@@ -4,12 +4,12 @@
 
 use kubelet_lite::rest;
 use objects::fields::text;
+use run_admin::node_objects::delete_objects;
+use run_process::supervisor::Stage;
 use serde_json::Value;
 
 use super::control_plane::ControlPlane;
 use super::nodes::Nodes;
-use crate::node_objects::delete_objects;
-use crate::supervisor::Stage;
 
 pub fn remove(stage: &Stage, cluster: &ControlPlane, nodes: &Nodes) {
     let present: Vec<String> = nodes.names().map(str::to_owned).collect();

@@ -9,11 +9,10 @@ use std::sync::Arc;
 
 use network::handover::Sockets;
 use proxy::edge::{HTTP, HTTPS, NodePort};
+use run_data_plane::Legacy;
+use run_process::endpoint::Address;
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
-
-use crate::data_plane::{self, Legacy};
-use crate::endpoint::Address;
 
 /// With the sockets of Gateways, they fit into the message to a data plane.
 const MAX_FURTHER_PORTS: usize = 32;
@@ -86,7 +85,7 @@ impl IngressPorts {
                 && local_address(socket).is_some_and(is_wanted)
         };
         if ports.iter().any(is_in_the_way) || legacy.sockets.iter().any(is_left_over) {
-            data_plane::end(runtime_dir).await;
+            run_data_plane::end(runtime_dir).await;
             *legacy = Legacy::default();
         }
         let address = all.host.vip.unwrap_or_else(|| all.node_address());
@@ -186,7 +185,7 @@ fn holders() -> String {
             "; a stopped node's data plane may have it, which `coracle clean --data-dir {data_dir}` ends with its pods"
         )
     };
-    data_plane::of_stopped_nodes().into_iter().map(hint).collect()
+    run_data_plane::of_stopped_nodes().into_iter().map(hint).collect()
 }
 
 async fn listen(address: IpAddr, port: u16) -> std::io::Result<Socket> {

@@ -5,16 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kubelet_lite::rest::{self, PatchKind};
-use kubelet_lite::volume::node_mounts::{NodeMount, NodeMounts};
 use kubelet_lite::{Kubelet, KubeletConfig, NodeHandle};
+use run_isolated::node_mounts;
+use run_process::stop::RealNodes;
+use run_process::supervisor::Stage;
 use serde_json::{Value, json};
 use settings::cluster::node_flags::NodeFlags;
 use settings::cluster::node_marks::NodeMarks;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
-
-use crate::node::shutdown::RealNodes;
-use crate::supervisor::Stage;
 
 /// Kubelets that register at a time. Thousands at once would all hold their requests and lists in memory.
 pub const MAX_STARTING: usize = 64;
@@ -41,7 +40,7 @@ impl Launcher {
         number: u32,
         mut config: KubeletConfig,
     ) -> (NodeHandle, CancellationToken) {
-        config.mounts = mounts(&self.flags, number);
+        config.mounts = node_mounts(&self.flags, number);
         config.taints.extend(self.marks.taints(number));
         let labels = self.marks.labels(number);
         let is_awaited = !labels.is_empty();
@@ -82,17 +81,6 @@ impl Launcher {
         });
         (handle, settled)
     }
-}
-
-/// The mappings of `--mount` for the node with this number.
-pub fn mounts(flags: &NodeFlags, number: u32) -> NodeMounts {
-    let own = flags.mount.iter().filter(|one| one.node.is_none_or(|of| of == number));
-    let own = own.map(|mount| NodeMount {
-        host_path: mount.host_path.clone(),
-        node_path: mount.node_path.clone(),
-        read_only: mount.read_only,
-    });
-    NodeMounts(own.collect())
 }
 
 /// Labels are written with the administrator's rights: a kubelet may not give itself a role.

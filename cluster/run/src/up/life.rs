@@ -6,8 +6,19 @@ use std::time::Instant;
 
 use axum::Router;
 use futures::future::OptionFuture;
+use local::identity;
 use local::service::{data_disk, notify};
 use local::{node_name, reserve};
+use run_isolated::FurtherNodes;
+use run_process::endpoint::{Address, Endpoint, Facts};
+use run_process::faults::{Faults, READ_ONLY, Reporter};
+use run_process::host::runtime;
+use run_process::host::signals::{Signals, StoppedAtOnce};
+use run_process::host::sudo_user::KubeconfigCopy;
+use run_process::host::watch::{self, Addressing};
+use run_process::inside;
+use run_process::stop::{PodFate, Stopper};
+use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
 
 use super::announce::Announcement;
@@ -18,27 +29,14 @@ use super::maintenance::Maintenance;
 use super::nodes::Nodes;
 use super::part_ports::PartPorts;
 use super::pki::Pki;
-use super::preload::{Faults, Preload, Reporter, Target};
+use super::preload::{Preload, Target};
 use super::role::Role;
 use super::run_file::RunFile;
 use super::services::Services;
-use super::{identity, ready, relocation, space};
-use crate::built_in::ports::Exposure;
-use crate::endpoint::{Address, Endpoint, Facts};
-use crate::host::runtime;
-use crate::host::signals::{Signals, StopSignal};
-use crate::host::sudo_user::KubeconfigCopy;
-use crate::host::watch::{self, Addressing};
-use crate::isolated::{FurtherNodes, inside};
+use super::{ready, relocation, space};
 use crate::local_registry::LocalRegistry;
+use crate::node::ports::Exposure;
 use crate::node::{exposure, pod_network};
-use crate::stop::{PodFate, Stopper};
-use crate::supervisor::{Stage, Supervisor};
-
-/// The end of a cluster that did not wait for its parts.
-#[derive(Debug, thiserror::Error)]
-#[error("stopped at once by a second {0}")]
-pub struct StoppedAtOnce(pub StopSignal);
 
 /// Runs the cluster until a signal comes or a part is given up.
 pub fn run(
@@ -86,7 +84,7 @@ impl Running {
     fn facts(&self, options: &Settings) -> Facts {
         let mut addresses = self.services.addresses();
         addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
-        addresses.extend(super::published::addresses(options));
+        addresses.extend(run_isolated::published::addresses(options));
         let further = self.nodes.further.as_ref();
         Facts {
             addresses,
@@ -175,11 +173,7 @@ impl Life<'_> {
         );
         let ports = PartPorts { exposure, store_pages, tls: tls.kubelet.clone() };
         maintenance.start(&cluster, data_dir, rotation, tls);
-        super::space::free_volumes(
-            &maintenance.stage,
-            &cluster,
-            options.local_volumes(data_dir.path()),
-        );
+        space::free_volumes(&maintenance.stage, &cluster, options.local_volumes(data_dir.path()));
         Ok(Running {
             cluster,
             nodes,
@@ -243,7 +237,7 @@ impl Life<'_> {
         if !self.is_temporary() {
             reserve::refill(data_dir.path());
         }
-        notes.extend(cluster.store.is_read_only().then(|| space::READ_ONLY.to_owned()));
+        notes.extend(cluster.store.is_read_only().then(|| READ_ONLY.to_owned()));
         let exposed = nodes.run_containers().then(exposure::workloads);
         notes.extend((!inside::is_inside()).then(|| exposure::note(options.bind_address, exposed)));
         notes.extend(options.hardened_note());

@@ -7,12 +7,12 @@ use std::path::Path;
 use anyhow::{anyhow, bail};
 use local::address::local_url;
 use local::data_dir;
+use run_process::inside;
 use settings::Role;
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 
 use super::part_ports::StorePages;
-use crate::isolated::inside;
 
 const API_PORT: u16 = 6443;
 /// Default port of a kubelet. If another cluster on this host uses it, any free port is taken: clients

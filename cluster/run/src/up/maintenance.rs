@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use client::{EventRecorder, EventType};
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 
 use super::announce::node_reference;
@@ -13,7 +14,6 @@ use super::directory::DataDir;
 use super::nodes::Nodes;
 use super::rotation::Rotation;
 use super::tls::Tls;
-use crate::supervisor::Stage;
 
 pub struct Maintenance {
     pub stage: Stage,

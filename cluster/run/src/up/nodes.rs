@@ -9,6 +9,12 @@ use kubelet_lite::runtime::Runtime;
 use kubelet_lite::{KubeletConfig, KubeletServer, RuntimeKind, volume};
 use local::nodes::Roster;
 use network::node_netns;
+use run_isolated::published::PublishedPorts;
+use run_isolated::{FurtherNodes, Surroundings};
+use run_process::host::rootless;
+use run_process::inside;
+use run_process::stop::RealNodes;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::node::network::AssignedRanges;
 use tokio::net::TcpListener;
@@ -18,18 +24,13 @@ use tokio_util::sync::CancellationToken;
 use super::announce;
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
+use super::further;
 use super::kubelets::{Launcher, MAX_STARTING};
-use super::leading::is_only_server;
-use super::published::PublishedPorts;
 use super::tls::Tls;
-use crate::host::rootless;
-use crate::isolated::{FurtherNodes, Surroundings, inside};
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
 };
 use crate::node::pod_network::PodNetwork;
-use crate::node::shutdown::RealNodes;
-use crate::supervisor::Stage;
 
 const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
                          containers` runs real ones, on several nodes too";
@@ -50,7 +51,7 @@ pub struct Nodes {
     runtimes: Vec<Arc<dyn Runtime>>,
     are_real: bool,
     /// For the data plane.
-    pub dns: Option<crate::data_plane::Dns>,
+    pub dns: Option<run_data_plane::Dns>,
     notes: Vec<String>,
 }
 
@@ -77,8 +78,7 @@ impl Nodes {
         {
             first.runtime = Arc::new(runtime.with_published(ports.targets_of_first()));
             if options.can_have_further_nodes() {
-                let settled =
-                    FurtherNodes::settle(roster, options.nodes, data_dir, cluster).await?;
+                let settled = further::settle(roster, options.nodes, data_dir, cluster).await?;
                 keeper = Some((settled, runtime));
             }
         }
@@ -100,9 +100,19 @@ impl Nodes {
             nodes.notes.extend(ports.notes());
         }
         if let Some(((roster, runtime), first)) = keeper.zip(first) {
-            let (logs, dns, claimed) = (first.pod_logs, first.cluster_dns, volumes_claimed.clone());
-            let around = Surroundings { cluster, tls, runtime, ports, logs, dns, claimed };
-            nodes.further = Some(FurtherNodes::new(roster, options, data_dir, around)?);
+            let around = Surroundings {
+                name: cluster.name.clone(),
+                admin: cluster.admin(),
+                supervisor: cluster.supervisor.clone(),
+                serve_api: Box::new(cluster.api_server(tls)),
+                network: further::first_network(data_dir)?,
+                runtime,
+                ports,
+                logs: first.pod_logs,
+                dns: first.cluster_dns,
+                claimed: volumes_claimed.clone(),
+            };
+            nodes.further = Some(FurtherNodes::new(roster, options, data_dir.path(), around)?);
         }
         Ok(nodes)
     }
@@ -179,7 +189,7 @@ impl Nodes {
             config.former_volumes = Some(local::data_dir::Entry::Volumes.at(data_dir.path()));
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));
-                config.is_alone = has_usual_grace(options).then(|| is_only_server(&cluster.store));
+                config.is_alone = has_usual_grace(options).then(|| cluster.store.is_only_server());
             }
             config.pod_logs = logs.clone();
             if number == 1 {

@@ -6,6 +6,7 @@ use controller_manager::PodRanges;
 use network::cidr::DEFAULT_CLUSTER_CIDR;
 use objects::Identity;
 use pod_network::bootstrap;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -14,7 +15,6 @@ use super::control_plane::ControlPlane;
 use crate::node::overlay::Overlay;
 use crate::node::plan::NodePlan;
 use crate::node::pod_network::PodNetwork;
-use crate::supervisor::Stage;
 
 /// Lets the controller manager assign ranges once the cluster's own nodes have registered theirs, and
 /// brings up the network between hosts when another node asks for it.

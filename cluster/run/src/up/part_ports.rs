@@ -12,16 +12,16 @@ use futures::FutureExt;
 use futures::future::join_all;
 use kubelet_lite::built_in::Port;
 use prometheus_client::registry::Registry;
+use run_process::built_in::{APISERVER, Board, ETCD, Kind, Report};
+use run_process::leading::Work;
+use run_process::supervisor::Stage;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_store::ClusterStore;
 use super::control_plane::ControlPlane;
-use super::leading::Work;
 use crate::api::component_pages::{ComponentPages, register_leading};
 use crate::api::delegation::Guard;
-use crate::built_in::ports::{Exposure, LIMITS};
-use crate::built_in::{APISERVER, Board, ETCD, Kind, Report};
-use crate::supervisor::Stage;
+use crate::node::ports::{Exposure, LIMITS};
 
 const STORE_PORT: u16 = 2381;
 

@@ -9,10 +9,11 @@ use certs::cluster::Settings as PkiSettings;
 use settings::cluster::Settings;
 
 use super::directory::DataDir;
+
 pub use super::rotation::PkiConfig;
 use super::rotation::{PkiStatus, Rotation};
 use super::tls::Tls;
-use crate::host::sudo_user::KubeconfigCopy;
+use run_process::host::sudo_user::KubeconfigCopy;
 
 pub struct Pki {
     pub rotation: Rotation,
@@ -77,7 +78,7 @@ fn settings(options: &Settings) -> PkiSettings {
             .chain(in_domain)
             .collect(),
         // The first isolated control plane begins a rollover for all of them.
-        shares_authorities: options.host.is_server && !crate::isolated::inside::is_first(),
+        shares_authorities: options.host.is_server && !run_process::inside::is_first(),
         ..PkiSettings::default()
     }
 }

@@ -6,6 +6,7 @@ use anyhow::Context;
 use base::stall::{Stalled, pause, unless_stalled};
 use client::light::{Node, ServiceAccount};
 use kube::Api;
+use run_admin::node_objects::node_is_ready;
 use settings::cluster::Settings;
 
 use super::control_plane::ControlPlane;
@@ -50,9 +51,4 @@ async fn until<F: Future<Output = bool>>(
         }
     };
     unless_stalled(TIMEOUT, wait).await
-}
-
-pub fn node_is_ready(node: &Node) -> bool {
-    let taints = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
-    node.is_ready() && node.spec.taints.iter().all(|own| taints.iter().all(|key| own.key != *key))
 }

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use local::nodes::Roster;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_store::ClusterStore;
 use super::directory::DataDir;
 use super::space;
-use crate::supervisor::Stage;
 
 /// Binds the volumes in the data directory to its path and its node. The token is cancelled once that is
 /// done: at once, unless a store without space leaves it to a job in `stage`.
@@ -37,7 +37,7 @@ pub async fn claim_volumes(
     };
     let done = claim.done.clone();
     // An isolated node has them at the same path wherever the directory is.
-    if claim.names.is_empty() || crate::isolated::inside::is_inside() {
+    if claim.names.is_empty() || run_process::inside::is_inside() {
         done.cancel();
     } else {
         space::now_or_later(stage, "relocation", claim, Claim::perform).await?;

@@ -1,6 +1,8 @@
 //! The steps in which a cluster of one process and one of several servers differ.
 
 use async_trait::async_trait;
+use run_process::host::signals::Signals;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 
 use super::cluster_store::ClusterStore;
@@ -9,8 +11,6 @@ use super::listeners::Listeners;
 use super::nodes::Nodes;
 use super::pki::{Pki, PkiConfig};
 use super::tls::Tls;
-use crate::host::signals::Signals;
-use crate::supervisor::Stage;
 
 /// [`life`](super::life) calls the methods in this order. Their defaults are those of a cluster of one process.
 #[async_trait(?Send)]

@@ -19,12 +19,11 @@ use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
 use local::control_planes::IsolatedPlanes;
 use local::reserve;
+use run_process::host::sudo_user::KubeconfigCopy;
+use run_process::host::watch::HostWatch;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::watch;
-
-use crate::host::sudo_user::KubeconfigCopy;
-use crate::host::watch::HostWatch;
 
 /// Polling interval. A check reads the modification times of two directories.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -2,13 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use local::data_dir::Entry;
+use anyhow::Context;
+use local::data_dir::{self, Entry};
+use local::reserve;
+use run_process::supervisor::Stage;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use settings::cluster::Settings;
 
 use super::listeners::Urls;
-use super::{identity, space};
-use crate::supervisor::Stage;
+use super::space;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct RunFile {
@@ -45,7 +48,7 @@ impl RunFile {
             // The directory's identity is that of the store in it.
             match record.values.has("memory") {
                 true => Ok(()),
-                false => identity::record(&admin, &path).await,
+                false => record_identity(&admin, &path).await,
             }
         })
         .await?;
@@ -57,4 +60,18 @@ impl RunFile {
         })
         .await
     }
+}
+
+/// Copies the cluster's identity into the data directory, for commands that do not open the store.
+async fn record_identity(admin: &kube::Client, path: &Path) -> anyhow::Result<()> {
+    let found =
+        kubelet_lite::rest::optional::<Value>(admin, "/api/v1/namespaces/kube-system").await;
+    let Some(namespace) = found.context("cannot read the cluster's identity")? else {
+        return Ok(());
+    };
+    let uid = objects::fields::text(&namespace, "metadata.uid");
+    if data_dir::identity(path).as_deref() == Some(uid) {
+        return Ok(());
+    }
+    reserve::spend_on(path, || Ok(certs::write_public(&Entry::Identity.at(path), uid.as_bytes())?))
 }

@@ -9,6 +9,12 @@ use network::node_netns;
 use objects::Identity;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, load_balancer, unserved};
+use run_admin::manifests::client_of;
+use run_data_plane::{Dns, Legacy, Plan, User};
+use run_process::endpoint::Address;
+use run_process::host::rootless;
+use run_process::leading::{Work, under_lease};
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::cluster::kept_ranges::RangeOption;
 use settings::cluster::services::ServiceOptions;
@@ -17,16 +23,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
 use super::ingress_ports::IngressPorts;
-use super::leading::{Work, under_lease};
 use super::tls::Tls;
-use crate::built_in::ports::Exposure;
-use crate::built_in::service_proxy::ProxyPorts;
-use crate::data_plane::{self, Dns, Legacy, Plan, User};
-use crate::endpoint::Address;
-use crate::host::rootless;
-use crate::manifests::client_of;
+use crate::node::ports::Exposure;
+use crate::node::service_proxy::ProxyPorts;
 use crate::node::services::{Ways, add_route, embedding};
-use crate::supervisor::Stage;
 
 /// The user of all that kube-proxy's role does not allow.
 const CONTROLLER: &str = User::Ingress.name();
@@ -118,7 +118,7 @@ impl Services {
         let [client, controller] = [proxy::USER, CONTROLLER]
             .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let Some(embedding) = self.embedding.clone() else {
-            data_plane::end(&self.runtime_dir).await;
+            run_data_plane::end(&self.runtime_dir).await;
             if listeners.is_some() || pool.is_some() {
                 tracing::warn!("simulated pods get no Ingresses, Gateways or load balancers");
             }
@@ -165,7 +165,7 @@ impl Services {
                     "coracle-load-balancer",
                     admin,
                     &cluster.name,
-                    &cluster.store,
+                    cluster.store.is_only_server(),
                     work,
                 );
             }
@@ -241,7 +241,7 @@ impl Services {
     /// Before the node stops: the bridge tells which rules are this cluster's.
     pub async fn stop(self) {
         self.tasks.stop().await;
-        data_plane::end(&self.runtime_dir).await;
+        run_data_plane::end(&self.runtime_dir).await;
         if let Some(embedding) = self.embedding
             && let Err(error) = proxy::remove_leftovers(&embedding.names).await
         {

@@ -8,17 +8,15 @@ use std::time::Duration;
 use client::{EventRecorder, EventType};
 use controller_manager::LocalVolumes;
 use local::reserve;
+use run_process::faults::READ_ONLY;
+use run_process::leading::{Work, whenever};
+use run_process::supervisor::Stage;
 use tokio::sync::watch;
 
 use super::announce::node_reference;
 use super::cluster_store::ClusterStore;
 use super::control_plane::ControlPlane;
-use super::leading::{Work, whenever};
-use crate::supervisor::Stage;
 
-/// For the log and the announcement.
-pub const READ_ONLY: &str = "the cluster is read-only, because a server's disk or the store's quota \
-    is full: free disk space or delete objects, and it recovers automatically";
 /// Pause between the attempts at a write that was put off.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time between the searches for volumes of deleted claims.
@@ -144,7 +142,7 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
-    use crate::supervisor::Supervisor;
+    use run_process::supervisor::Supervisor;
 
     #[tokio::test(start_paused = true)]
     async fn a_write_without_space_outlasts_the_limit_of_restarts_and_no_other_is_put_off() {

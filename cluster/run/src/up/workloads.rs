@@ -1,11 +1,11 @@
 //! The choice of controllers, scheduler and volume provisioner in `coracle up`.
 
 use controller_manager::LocalVolumes;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
-use crate::supervisor::Stage;
 
 /// A claim that comes first gets the class afterwards.
 pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: CancellationToken) {

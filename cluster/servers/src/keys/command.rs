@@ -43,7 +43,7 @@ fn change_servers(
 ) -> anyhow::Result<()> {
     let perform = || perform(change.layout);
     let pki = &change.layout.pki;
-    run::host::runtime::block_on(async {
+    run_process::host::runtime::block_on(async {
         match change.action {
             KeyAction::Rollover { authorities, step, .. } if !change.is_for_this_host => {
                 Others::new(pki, urls)?.roll_over(authorities, step, &perform).await?;

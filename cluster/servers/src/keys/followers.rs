@@ -16,8 +16,8 @@ use certs_tool::{KeyAction, KeyChange};
 use local::control_planes::{ControlPlane, ControlPlanes};
 use local::data_dir::{self, Entry};
 use local::nodes::Roster;
-use run::host::runtime::block_on;
 use run::up::node_trust::signer;
+use run_process::host::runtime::block_on;
 
 use super::command::{Others, admin_client};
 use super::loaded::is_loaded;

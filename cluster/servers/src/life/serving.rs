@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use anyhow::Context;
 use run::node::pod_network::PodNetwork;
 use run::up::control_plane::ControlPlane;
-use run::up::leading::{lead, whenever};
 use run::up::nodes::Nodes;
 use run::up::space::now_or_later;
 use run::up::tls::Tls;
+use run_process::leading::{lead, whenever};
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -245,7 +245,14 @@ impl Server<'_> {
                     whenever(leadership, |now| now.leads, work, stop)
                 })
             }
-            None => lead(&self.presence, name, cluster.admin(), self.name(), &cluster.store, work),
+            None => lead(
+                &self.presence,
+                name,
+                cluster.admin(),
+                self.name(),
+                cluster.store.is_only_server(),
+                work,
+            ),
         }
     }
 }

@@ -9,7 +9,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use local::data_dir;
 use local::exit::Usage;
-use run::host::signals::Signals;
+use run_process::host::signals::Signals;
 use settings::token::TokenFlags;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -58,7 +58,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         false => Ledger::default(),
     };
     let witness = Witness { token: token.for_witness(), path, ledger: RefCell::new(ledger) };
-    run::host::runtime::block_on(witness.serve(arguments.listen))
+    run_process::host::runtime::block_on(witness.serve(arguments.listen))
 }
 
 impl Witness {

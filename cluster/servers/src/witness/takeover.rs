@@ -55,7 +55,7 @@ impl Takeover {
             }
         }
         if !stop.is_cancelled() {
-            tracing::error!("{:#}", run::host::shell::start_again());
+            tracing::error!("{:#}", run_process::host::shell::start_again());
             std::process::exit(1);
         }
     }
@@ -130,5 +130,5 @@ pub fn join_again(data_dir: &Path) -> anyhow::Result<()> {
     // Without a store, a server that has joined never founds a cluster.
     State::update(data_dir, |state| state.has_joined = true)?;
     set_aside(data_dir, FORMER_STORE)?;
-    Err(run::host::shell::start_again())
+    Err(run_process::host::shell::start_again())
 }

@@ -10,7 +10,7 @@ use axum::{Json, Router};
 use base::clock::Clock;
 use base::duration::format;
 use jiff::SignedDuration;
-use run::control::Refusal;
+use run_process::control::Refusal;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 

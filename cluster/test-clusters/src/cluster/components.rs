@@ -10,7 +10,7 @@ use client::light::ServiceAccount;
 use kube::Api;
 use run::api::admin;
 use run::assembly;
-use run::supervisor::{Stage, Supervisor};
+use run_process::supervisor::{Stage, Supervisor};
 use scheduler::configuration::Configuration;
 use tokio::sync::{Mutex, watch};
 
@@ -118,7 +118,7 @@ impl Restartable for Components {
     }
 
     async fn until_served(&self, name: &str) -> anyhow::Result<()> {
-        run::manifests::until_served(&admin(&self.connector), name).await
+        run_admin::manifests::until_served(&admin(&self.connector), name).await
     }
 
     async fn restart(&self) -> anyhow::Result<()> {

@@ -17,7 +17,7 @@ use base::clock::Clock;
 use jiff::SignedDuration;
 use local::exit::Usage;
 use run::api::authority::FilesAuthority;
-use run::supervisor::Supervisor;
+use run_process::supervisor::Supervisor;
 use serde_json::{Value, json};
 use settings::cluster::PartOptions;
 use store::Store;
@@ -153,7 +153,8 @@ impl Controls {
         let (injector, observer) = (setup.faults.clone(), Arc::new(recorder.clone()));
         apiserver.intercept(Interception { injector, observer });
         routes.push(recorder.routes());
-        let controls = run::control::mount(routes).layer(DefaultBodyLimit::max(MAX_BODY_BYTES));
+        let controls =
+            run_process::control::mount(routes).layer(DefaultBodyLimit::max(MAX_BODY_BYTES));
         let router = apiserver.router_with_controls(controls);
         let Setup { faults, outcome_file, .. } = setup;
         Ok(Running {

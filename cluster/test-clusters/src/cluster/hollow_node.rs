@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use kubelet_lite::node::machine::Capacity;
 use objects::fields::{items, text};
 use objects::quantity::Quantity;
-use run::control::Refusal;
+use run_process::control::Refusal;
 use serde_json::{Value, json};
 use settings::cluster::node_marks::NodeMarks;
 

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use anyhow::Context;
-use run::logging;
+use run_process::logging;
 use settings::logging::LogOptions;
 
 /// The end of the log that is shown.

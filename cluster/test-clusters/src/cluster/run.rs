@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context;
 use local::exit::Usage;
 use local::janitor::Scratch;
-use run::host::runtime;
+use run_process::host::runtime;
 use settings::Record;
 use tokio::process::Command;
 use tokio::sync::Notify;

@@ -7,8 +7,8 @@ use std::os::unix::fs::FileTypeExt;
 
 use anyhow::Context;
 use local::janitor::Scratch;
-use run::host::signals::Signals;
-use run::host::{parent, runtime};
+use run_process::host::signals::Signals;
+use run_process::host::{parent, runtime};
 use serde_json::json;
 use tokio::sync::oneshot;
 
@@ -19,7 +19,7 @@ use super::{OpenBackup, TestClusterOptions};
 pub fn serve(options: &TestClusterOptions, open: OpenBackup) -> anyhow::Result<()> {
     parent::end_with_parent()?;
     let record = options.given.clone().resolve()?.record;
-    run::logging::start(&record.values.part()?);
+    run_process::logging::start(&record.values.part()?);
     let plan = Plan::read(options, &record, open)?;
     let scratch = Scratch::create()?;
     runtime::serve_small(async {

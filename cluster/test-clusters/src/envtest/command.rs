@@ -13,7 +13,7 @@ use std::time::Instant;
 use anyhow::Context;
 use local::exit::Usage;
 use local::janitor::Scratch;
-use run::host::runtime;
+use run_process::host::runtime;
 use serde_json::{Value, json};
 use settings::kubernetes_version::KubernetesVersion;
 

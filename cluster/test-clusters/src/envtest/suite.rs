@@ -28,7 +28,7 @@ const HEAD_START: Duration = Duration::from_millis(20);
 /// envtest gives its servers process groups of their own, so nothing else stops them when the suite is killed.
 /// Started from anywhere else, a server outlives its parent.
 pub fn end_with_suite() -> anyhow::Result<()> {
-    if folder::is_origin() { run::host::parent::end_with_parent() } else { Ok(()) }
+    if folder::is_origin() { run_process::host::parent::end_with_parent() } else { Ok(()) }
 }
 
 /// Suites count on their controller to see a pod's `deletionTimestamp` before the pod goes. Upstream's slower

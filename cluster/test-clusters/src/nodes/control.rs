@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use axum::extract::{Path, State};
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
-use run::control::Refusal;
+use run_process::control::Refusal;
 use serde::{Deserialize, Serialize};
 
 /// Everything that is absent has its default.

@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use local::output::printable;
-use run::control::Refusal;
+use run_process::control::Refusal;
 use serde::{Deserialize, Serialize};
 
 use super::activity::{Activity, Work};

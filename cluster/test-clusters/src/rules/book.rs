@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::routing::get;
 use axum::{Json, Router};
 use findings::{Findings, LetterCase, Refusals};
-use run::control::Refusal;
+use run_process::control::Refusal;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 

@@ -11,7 +11,7 @@ use local::command_line::CommandLine;
 use local::exit::Usage;
 use local::janitor::Scratch;
 use local::progress::Progress;
-use run::host::runtime;
+use run_process::host::runtime;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -12,7 +12,7 @@ use axum::routing::{get, post};
 use base::clock::Clock;
 use bytes::Bytes;
 use resources::custom_resource::status::is_true;
-use run::control::{PREFIX, Refusal};
+use run_process::control::{PREFIX, Refusal};
 use store::{DeleteRangeRequest, KeyRange, PutRequest, Store};
 use tokio::sync::{Mutex, RwLock};
 

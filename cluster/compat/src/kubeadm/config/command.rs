@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use run::bootstrap_token::{DEFAULT_GROUP, USAGES};
+use run_admin::bootstrap_token::{DEFAULT_GROUP, USAGES};
 use serde_json::{Value, json};
 use settings::cluster_file;
 

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use objects::validation::names;
-use run::bootstrap_token::{GROUP_PREFIX, Token, USAGES};
+use run_admin::bootstrap_token::{GROUP_PREFIX, Token, USAGES};
 
 pub const DEFAULT_PORT: u16 = 6443;
 /// Minor versions by which upstream lets a kubelet be older than the API.

@@ -153,7 +153,7 @@ fn release(objects: &mut Objects, data_dir: &Path, node: &str) -> anyhow::Result
     const HOST: &str =
         "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
     let is_ours = |name: &str| name.starts_with("coracle.io/");
-    objects.edit(&format!("{}/", run::helm::GROUP), |chart| remove_finalizers(chart, is_ours))?;
+    objects.edit(&format!("{}/", run_helm::GROUP), |chart| remove_finalizers(chart, is_ours))?;
     objects.edit("services/specs/", |service| {
         if objects::fields::items(service, "status.conditions")
             .iter()

@@ -8,7 +8,6 @@ use base64::engine::general_purpose::STANDARD;
 use certs::x509::Certificate;
 use controller_manager::{AWAITED_SINCE, CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 use objects::fields::{entry, items, text};
-use run::helm;
 use serde_json::Value;
 use settings::Values;
 use settings::kinds::Kind;
@@ -169,10 +168,10 @@ pub fn leave_k3s(objects: &mut Objects, directory: &Path) -> anyhow::Result<()> 
         remove_finalizers(service, |name| name == "service.kubernetes.io/load-balancer-cleanup")
     })?;
     objects.edit_marked(DEPLOYER.as_bytes(), hand_fields_over)?;
-    for (path, mut chart) in objects.list(&format!("{}/helmcharts/", helm::GROUP))? {
+    for (path, mut chart) in objects.list(&format!("{}/helmcharts/", run_helm::GROUP))? {
         remove_finalizers(&mut chart, |name| name.starts_with("wrangler.cattle.io/"));
-        let mark = helm::adopted(&chart);
-        annotate(&mut chart, helm::INSTALLED, mark);
+        let mark = run_helm::adopted(&chart);
+        annotate(&mut chart, run_helm::INSTALLED, mark);
         // k3s's API serves these files, and Coracle's does not.
         let file = text(&chart, "spec.chart")
             .strip_prefix(STATIC_CHARTS)
@@ -195,7 +194,7 @@ fn hand_fields_over(object: &mut Value) {
     let own = all.iter_mut().filter(|one| text(one, "manager").starts_with(DEPLOYER));
     if let Some(latest) = own.max_by_key(|one| text(one, "time").to_owned()) {
         (latest["manager"], latest["operation"]) =
-            (run::manifests::FIELD_MANAGER.into(), "Apply".into());
+            (run_admin::manifests::FIELD_MANAGER.into(), "Apply".into());
     }
 }
 

@@ -17,7 +17,7 @@ pub struct Survivor {
 pub fn join(runtime_dir: &Path, prepare: impl Fn(&Survivor)) -> bool {
     let sandboxes = fs::read_dir(runtime_dir.join("sandboxes")).into_iter().flatten().flatten();
     let shims = sandboxes.map(|sandbox| sandbox.path().join("shim.sock"));
-    let sockets = shims.chain(crate::data_plane::sockets(runtime_dir));
+    let sockets = shims.chain(local::data_plane::sockets(runtime_dir));
     let mut survivors = sockets.filter_map(|socket| Survivor::of(&socket).ok());
     survivors.any(|survivor| {
         prepare(&survivor);

@@ -1,44 +1,30 @@
 //! The life of the machine's process: ports and switch first, then the nodes, and their stop in reverse.
 
 use std::net::Ipv4Addr;
-use std::path::Path;
 use std::time::Instant;
 
 use anyhow::Context;
 use client::EventRecorder;
-use container_runtime::image::Store;
-use local::address::advertised_address;
-use local::data_dir::images_path;
-use local::files::cannot;
 use local::nodes::Roster;
-use local::reserve;
 use local::service::{data_disk, notify};
-use network::cidr::DEFAULT_CLUSTER_CIDR;
-use network::node_netns;
-use network::switch::Switch;
-use nix::mount::MsFlags;
-use nix::sched::{CloneFlags, unshare};
+use run_isolated::{Fleet, cgroups, choice, enter, machine};
+use run_process::endpoint::{Address, Endpoint, Facts, NodeControl};
+use run_process::faults::{Faults, READ_ONLY};
+use run_process::host::runtime;
+use run_process::host::signals::{Signals, StoppedAtOnce};
+use run_process::host::sudo_user::KubeconfigCopy;
+use run_process::stop::Stopper;
+use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
 
-use super::fleet::{Fleet, Ground};
-use super::plan::{self, Plan};
 use super::ports::Ports;
-use super::{cgroups, choice, machine, root};
 use crate::checkup;
-use crate::endpoint::{Address, Endpoint, Facts, NodeControl};
-use crate::host::signals::Signals;
-use crate::host::sudo_user::KubeconfigCopy;
-use crate::host::{rootless, runtime};
 use crate::local_registry::LocalRegistry;
-use crate::stop::Stopper;
-use crate::supervisor::{Stage, Supervisor};
 use crate::up::announce::Announcement;
 use crate::up::contexts::{Contexts, RenewContexts};
 use crate::up::directory::DataDir;
-use crate::up::life::StoppedAtOnce;
-use crate::up::preload::{Faults, Preload, Target};
+use crate::up::preload::{Preload, Target};
 use crate::up::run_file::RunFile;
-use crate::up::{identity, space};
 
 /// Runs the cluster until a signal comes or its control plane ends. Without root, the process is in its user
 /// namespace. Must be called before any thread exists.
@@ -70,25 +56,6 @@ pub fn run(
     result
 }
 
-/// Gives the process the namespace of the switch, in mounts that end with it.
-fn enter(data_dir: &Path) -> anyhow::Result<()> {
-    rootless::refusal().map_or(Ok(()), |reason| Err(anyhow::anyhow!(reason)))?;
-    unshare(CloneFlags::CLONE_NEWNS).context("the kernel refuses a mount namespace")?;
-    root::propagate(MsFlags::MS_SLAVE)?;
-    let directory = plan::namespaces(data_dir);
-    root::mount_new("tmpfs", &directory, Some("mode=700"))?;
-    Ok(node_netns::separate(&directory)?)
-}
-
-async fn switch(options: &Settings) -> Result<Switch, network::Error> {
-    let pods = options.parts.controllers.pod_ranges().unwrap_or(DEFAULT_CLUSTER_CIDR.into());
-    let switch = Switch::create(pods.ipv6.or(options.service_ranges.get().v6()).is_some()).await?;
-    [pods.ipv4, options.service_ranges.v4()]
-        .into_iter()
-        .try_for_each(|range| switch.contain(range))?;
-    Ok(switch)
-}
-
 struct Life<'a> {
     options: &'a Settings,
     data_dir: &'a DataDir,
@@ -118,8 +85,10 @@ impl Life<'_> {
             registry: LocalRegistry::start(options.local_registry, path, self.supervisor.stage())?,
             copy: KubeconfigCopy::for_sudo_user(path),
         };
-        let mut fleet = self.fleet(roster, &parts.ports).await?;
-        machine::serve(&parts.stage, &plan::sockets(path), parts.registry.port()).await?;
+        let api_url = parts.ports.urls.apiserver.clone();
+        let ingress_flags = parts.ports.ingress_flags.clone();
+        let mut fleet = Fleet::isolated(options, path, roster, api_url, ingress_flags).await?;
+        machine::serve(&parts.stage, path, parts.registry.port()).await?;
         parts.ports.serve(&parts.stage, &fleet.serving.subscribe());
         let outcome = tokio::select! {
             outcome = self.serve(&mut fleet, &parts, preload, &mut signals) => outcome,
@@ -137,36 +106,6 @@ impl Life<'_> {
             () = stop => outcome,
             signal = signals.next() => Err(StoppedAtOnce(signal).into()),
         }
-    }
-
-    async fn fleet(&self, roster: Roster, ports: &Ports) -> anyhow::Result<Fleet> {
-        let (options, path) = (self.options, self.data_dir.path());
-        let offered = [options.bind_address, advertised_address(options.bind_address)];
-        let plan = Plan {
-            ingress_ports: ports.ingress_flags.clone(),
-            api_addresses: offered.into_iter().filter(|one| !one.is_unspecified()).collect(),
-            pull_settings: machine::pull_settings(options),
-            resolver: std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default(),
-            hosts: std::fs::read_to_string("/etc/hosts").unwrap_or_default(),
-            seed: cgroups::of_node(path, 0)?,
-            ..Plan::new(options, path)?
-        };
-        // First, because it closes its directory to other users.
-        Store::open(images_path(path))?;
-        for directory in plan.directories() {
-            std::fs::create_dir_all(&directory).with_context(cannot("create", &directory))?;
-        }
-        cgroups::sweep(path);
-        identity::note_first_start(path)?;
-        if roster != Roster::read(path)? {
-            reserve::spend_on(path, || roster.write(path))?;
-        }
-        let switch = switch(options).await.context("cannot create the nodes' network")?;
-        Ok(Fleet::new(
-            plan,
-            Ground::Switch { switch, api_url: ports.urls.apiserver.clone() },
-            roster,
-        ))
     }
 
     /// Announces the cluster once its nodes are ready, and returns when it is to stop.
@@ -200,9 +139,9 @@ impl Life<'_> {
             );
         }
         notes.extend(checkup::notes(path).into_iter().filter(|note| !of_node.contains(note)));
-        let is_read_only = of_node.iter().any(|note| note == space::READ_ONLY);
+        let is_read_only = of_node.iter().any(|note| note == READ_ONLY);
         notes.extend(of_node);
-        let admin = fleet.admission()?.admin;
+        let admin = fleet.admin()?;
         notes.extend(parts.registry.announce(admin.clone()).await);
         let (name, client) = (fleet.roster.name(1), admin.clone());
         let events = EventRecorder::start(admin.clone(), "coracle", &name, parts.stage.token());

@@ -8,17 +8,17 @@ use anyhow::Context;
 use network::isolation::address;
 use proxy::Published;
 use proxy::edge::{HTTP, HTTPS, NodePort};
+use run_data_plane::Legacy;
+use run_isolated::{STORE_PORT, published};
+use run_process::endpoint::Address;
+use run_process::inside::API_PORT;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::plan::{API_PORT, STORE_PORT};
-use crate::data_plane::Legacy;
-use crate::endpoint::Address;
-use crate::supervisor::Stage;
 use crate::up::ingress_ports::IngressPorts;
 use crate::up::listeners::{Listeners, Urls};
-use crate::up::published;
 
 pub struct Ports {
     pub urls: Urls,

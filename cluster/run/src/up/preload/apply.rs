@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use client::Connector;
+use run_admin::manifests::{apply_each, client_of};
+use run_process::endpoint::Fault;
+use run_process::faults::Reporter;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::faults::Reporter;
 use super::prune::Pruner;
 use super::stamp::SCAN_INTERVAL;
 use super::tracker::Tracker;
-use crate::endpoint::Fault;
-use crate::manifests::{apply_each, client_of};
 
 pub const PART: &str = "manifests";
 /// Time for which an object may wait for another one, before that is a fault.
@@ -42,7 +42,7 @@ impl Follower {
                 tokio::task::spawn_blocking(move || (tracker.read_changed(), tracker)).await?;
             if !changed.is_empty() {
                 if self.defines_charts {
-                    crate::helm::define_for(&self.connector, &changed).await;
+                    run_helm::define_for(&self.connector, &changed).await;
                 }
                 tracker
                     .keep_refused(apply_each(&self.connector, &changed, DEPENDENCY_TIMEOUT).await);

@@ -12,16 +12,14 @@ use http_client::{Client, Connector, Get, Limits, Proxy, Redirects, Versions};
 use kubelet_lite::rest;
 use objects::fields::text;
 use proxy::edge::GATEWAY_GROUP;
+use run_admin::manifests::{DEFINITIONS, until_served};
+use run_process::endpoint::Fault;
+use run_process::faults::Reporter;
+use run_process::supervisor::Stage;
 use serde_json::Value;
 use settings::documents::decode_all;
 use settings::manifests::Manifest;
-
 use tokio_util::sync::CancellationToken;
-
-use super::faults::Reporter;
-use crate::endpoint::Fault;
-use crate::manifests::{DEFINITIONS, until_served};
-use crate::supervisor::Stage;
 
 const PART: &str = "gateway-definitions";
 const RELEASE: &str =

@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 use container_runtime::image::Store;
 use local::data_dir::images_path;
 use local::process;
+use run_process::endpoint::Fault;
+use run_process::faults::Reporter;
+use run_process::host::rootless;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::cluster::preload::Image;
 
-use super::faults::Reporter;
 use super::stamp::{SCAN_INTERVAL, Stamp, Versions};
-use crate::endpoint::Fault;
-use crate::host::rootless;
-use crate::supervisor::Stage;
 
 const PART: &str = "images";
 /// Pauses between the attempts at an image that has not changed. They double, because an archive may be large.

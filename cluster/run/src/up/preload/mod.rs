@@ -4,7 +4,6 @@
 //! needed more than ever: it reports the fault, and tries again until the fault is mended.
 
 mod apply;
-mod faults;
 mod gateway_api;
 pub mod images;
 mod prune;
@@ -12,5 +11,4 @@ mod stamp;
 mod start;
 mod tracker;
 
-pub use self::faults::{Faults, Reporter};
 pub use self::start::{Preload, Target};

@@ -11,10 +11,9 @@ use kubelet_lite::rest;
 use local::data_dir::Entry;
 use local::files;
 use objects::fields::{text, text_or};
+use run_admin::manifests::locate;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-use crate::manifests::locate;
 
 /// Time for which a file has to stay the same, so that one that is still being written costs nothing.
 const SETTLING: Duration = Duration::from_secs(20);

@@ -4,23 +4,23 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use client::EventRecorder;
+use local::identity;
+use run_admin::manifests;
+use run_process::faults::{Faults, Reporter};
+use run_process::inside;
+use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::manifests::Manifest;
 use tokio_util::sync::CancellationToken;
 
 use super::apply::Follower;
-use super::faults::{Faults, Reporter};
 use super::gateway_api::{self, GatewayApi};
 use super::images::{self, Failed};
 use super::tracker::Tracker;
-use crate::isolated::inside;
-use crate::supervisor::Stage;
 use crate::up::announce::node_reference;
 use crate::up::cluster_store::ClusterStore;
 use crate::up::control_plane::ControlPlane;
 use crate::up::directory::DataDir;
-use crate::up::identity;
-use crate::{helm, manifests};
 
 /// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for an idle start.
 const FIRST_START_TIMEOUT: Duration = Duration::from_secs(150);
@@ -123,7 +123,7 @@ impl Preload {
         }
         if wants_helm.unwrap_or(tracker.has_paths()) {
             let kubeconfig = local::data_dir::Entry::Kubeconfig.at(&data_dir);
-            let controller = helm::Controller {
+            let controller = run_helm::Controller {
                 connector: cluster.connector.clone(),
                 reporter: reporter.clone(),
                 kubeconfig,
@@ -133,7 +133,10 @@ impl Preload {
                 .start(
                     stage,
                     wants_helm.is_some(),
-                    cluster.shared.as_ref().map(|store| (cluster.node.as_str(), store)),
+                    cluster
+                        .shared
+                        .as_ref()
+                        .map(|store| (cluster.node.as_str(), store.is_only_server())),
                 )
                 .await;
         }
@@ -150,7 +153,7 @@ impl Preload {
             }
             Some(all) => {
                 if wants_helm != Some(false) {
-                    helm::define_for(&cluster.connector, &all).await;
+                    run_helm::define_for(&cluster.connector, &all).await;
                 }
                 manifests::apply(&cluster.connector, &all, FIRST_START_TIMEOUT).await?
             }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Instant;
 
+use run_process::endpoint::Fault;
 use settings::manifests::{self, Manifest};
 
 use super::prune::{Content, Name};
 use super::stamp::{Stamp, Versions};
-use crate::endpoint::Fault;
 
 const UNREADABLE: &str = "ManifestUnreadable";
 const REFUSED: &str = "ManifestRefused";
