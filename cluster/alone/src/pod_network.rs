@@ -77,7 +77,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     runtime.context("cannot start the async runtime")?.block_on(async {
         let (mut signals, stop) = (Signals::install()?, CancellationToken::new());
         let signalled = stop.clone();
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             signals.next().await;
             signalled.cancel();
         });

@@ -9,6 +9,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base::order::Order;
 use network::handover::Sockets;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -48,7 +49,7 @@ pub struct Legacy {
 impl Legacy {
     pub async fn find(runtime_dir: &Path) -> Self {
         let directory = runtime_dir.to_owned();
-        tokio::task::spawn_blocking(move || Self::collect(&directory)).await.unwrap_or_default()
+        base::task::spawn_blocking(move || Self::collect(&directory)).await.unwrap_or_default()
     }
 
     fn collect(runtime_dir: &Path) -> Self {
@@ -63,7 +64,7 @@ impl Legacy {
                 }
             }
         }
-        found.sort_by_key(|(one, _)| one.state.started);
+        found.order_by_key(|(one, _)| one.state.started);
         // A retired one holds its ports too.
         let (all, sockets): (Vec<_>, Vec<Sockets>) = found.into_iter().unzip();
         let (retired, predecessors): (Vec<_>, Vec<_>) =
@@ -94,7 +95,7 @@ impl Predecessor {
 /// Ends all data planes, and returns their pids once their ports are free.
 pub async fn end(runtime_dir: &Path) -> Vec<i32> {
     let directory = runtime_dir.to_owned();
-    tokio::task::spawn_blocking(move || end_all(&directory)).await.unwrap_or_default()
+    base::task::spawn_blocking(move || end_all(&directory)).await.unwrap_or_default()
 }
 
 /// Ends all data planes before the start of a release that has none, and needs their ports. Blocking.

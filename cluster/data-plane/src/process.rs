@@ -183,7 +183,7 @@ impl Plane {
             |port: &edge::NodePort| handover.find(&edge::NodePort::socket_name(port.usual));
         let sockets = Vec::from_iter(config.ports.iter().map(of_node));
         // No longer, or a port that the successor has given up would stay open with nobody to accept.
-        tokio::spawn(handover.retired.clone().cancelled_owned().map(move |()| drop(sockets)));
+        base::task::spawn(handover.retired.clone().cancelled_owned().map(move |()| drop(sockets)));
         self.once_serving(&handover, move |state| {
             state.serves_ingress = true;
             drop(inherited); // Those of Gateways that are gone close now.
@@ -205,7 +205,7 @@ impl Plane {
         };
         self.once_serving(&tenure.handover, |state| state.announces = true);
         let (mut addresses, state) = (tenure.addresses.subscribe(), self.state.clone());
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             while addresses.changed().await.is_ok() {
                 state.send_modify(|state| state.addresses.clone_from(&addresses.borrow()));
             }
@@ -219,7 +219,7 @@ impl Plane {
 
     fn once_serving(&self, handover: &Handover, change: impl FnOnce(&mut State) + Send + 'static) {
         let (serving, state) = (handover.serving.clone(), self.state.clone());
-        tokio::spawn(serving.cancelled_owned().map(move |()| state.send_modify(change)));
+        base::task::spawn(serving.cancelled_owned().map(move |()| state.send_modify(change)));
     }
 
     /// Gives its state and its sockets to whoever connects. Never returns.

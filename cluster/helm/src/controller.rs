@@ -1,6 +1,6 @@
 //! The loop that gives each HelmChart a task.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,7 +74,7 @@ impl Controller {
         let caches = stop.child_token().drop_guard();
         let [charts, configs] = [CHARTS, CONFIGS]
             .map(|names| watch(&client, (GROUP, names), Default::default(), &wake, caches.token()));
-        let (failures, mut tasks) = (Failures::default(), BTreeMap::new());
+        let (failures, mut tasks) = (Failures::default(), HashMap::new());
         let mut reported = failures.subscribe();
         stop.run_until_cancelled(async { tokio::join!(charts.synced(), configs.synced()) }).await;
         while !stop.is_cancelled() {
@@ -87,7 +87,7 @@ impl Controller {
                 let (known, _) = tasks.entry(key).or_insert_with_key(|key| {
                     let (sender, changes) = watch::channel(now.clone());
                     let task = self.clone().follow(key.clone(), changes, failures.clone());
-                    (sender, AbortOnDropHandle::new(tokio::spawn(task)))
+                    (sender, AbortOnDropHandle::new(base::task::spawn(task)))
                 });
                 known.send_if_modified(|known| std::mem::replace(known, now) != *known);
             }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use base::order::CollectOrdered;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::{flag, items, map, text};
@@ -196,9 +197,7 @@ impl Plan {
     pub fn digest(&self) -> String {
         let watched = self.files.iter().filter(|(name, _)| !self.unwatched.contains(name));
         let files = watched.map(|(name, content)| (name, local::files::sha256(content)));
-        local::files::sha256(
-            json!([self.commands, BTreeMap::from_iter(files)]).to_string().as_bytes(),
-        )
+        local::files::sha256(json!([self.commands, files.collect_map()]).to_string().as_bytes())
     }
 }
 

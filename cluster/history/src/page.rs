@@ -1,8 +1,7 @@
 //! The changes as the timeline of the test report's page.
 
-use std::collections::BTreeMap;
-
 use apiserver::history::api::{Action, Change};
+use base::order::CollectOrdered;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -12,8 +11,7 @@ use crate::text;
 pub fn html(changes: &[Change], is_cut: bool) -> String {
     let time = |change: &Change| change.time.parse::<Timestamp>().unwrap_or_default();
     let since = changes.iter().map(time).min().unwrap_or_else(Timestamp::now);
-    let users =
-        BTreeMap::from_iter(changes.iter().map(|change| (&change.user, change.by_controller)));
+    let users = changes.iter().map(|change| (&change.user, change.by_controller)).collect_map();
     let users = users.iter().map(|(name, is_built_in)| {
         json!({"name": name, "kind": if *is_built_in { "builtIn" } else { "client" }, "requests": 0})
     });

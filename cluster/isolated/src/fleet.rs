@@ -313,9 +313,10 @@ impl Fleet {
     /// Waits for the node's command, and gives its Node its labels. Idempotent.
     async fn settle(&self, number: u32) -> anyhow::Result<()> {
         let (name, node) = (self.roster.name(number), &self.running[&number]);
-        let mut labels = BTreeMap::from_iter(
-            self.is_control_plane(number).then(|| (ROLE_LABEL.to_owned(), String::new())),
-        );
+        let mut labels = BTreeMap::new();
+        if self.is_control_plane(number) {
+            labels.insert(ROLE_LABEL.to_owned(), String::new());
+        }
         labels.extend(self.plan.options.parts.marks.labels(number));
         labels.extend(self.roster.members()[&number].labels.clone());
         node.process.announced().await?;

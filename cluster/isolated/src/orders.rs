@@ -195,7 +195,7 @@ impl Fleet {
                 .and_then(|()| remove_directory(&directory))
                 .with_context(cannot("remove", &directory))
         };
-        tokio::task::spawn_blocking(remove).await??;
+        base::task::spawn_blocking(remove).await??;
         let mut roster = self.roster.clone();
         roster.remove(number);
         self.commit(roster).map(|()| "is removed")

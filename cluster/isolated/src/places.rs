@@ -1,6 +1,7 @@
 //! The choice of further nodes' numbers, names and ranges. No IO.
 
 use anyhow::{Context, ensure};
+use base::order::Order;
 use ipnet::Ipv4Net;
 use local::nodes::{FurtherNode, MAX_NODES, Roster};
 use network::cidr::overlaps;
@@ -80,7 +81,7 @@ fn has(roster: &Roster, number: u32) -> bool {
 
 pub fn insert(roster: &mut Roster, node: FurtherNode) {
     roster.further.push(node);
-    roster.further.sort_by_key(|node| node.number);
+    roster.further.order_by_key(|node| node.number);
 }
 
 #[cfg(test)]

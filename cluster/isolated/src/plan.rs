@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use base::file::{PRIVATE, PUBLIC};
+use base::order::Order;
 use local::data_dir::{self, BOOTSTRAP_KUBECONFIG, Entry};
 use local::isolated::{Isolated, KUBELET, VOLUMES};
 use local::nodes::{FurtherNode, MAX_NODES};
@@ -327,7 +328,7 @@ impl Plan {
             read_only: one.read_only,
             ..Mount::writable(&one.host_path, &one.node_path)
         }));
-        mounts.sort_by_key(|mount| mount.target.components().count());
+        mounts.order_by_key(|mount| mount.target.components().count());
         mounts
     }
 

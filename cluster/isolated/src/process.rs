@@ -91,13 +91,19 @@ impl Launch {
                 Some(file) => Box::new(file),
                 None => Box::new(std::io::stderr()),
             };
-            tokio::spawn(read_notes(output, announced));
-            tokio::spawn(follow(child, errors, log, kill.clone(), ended));
+            base::task::spawn(read_notes(output, announced));
+            base::task::spawn(follow(child, errors, log, kill.clone(), ended));
         } else {
             let own = Pid::from_raw(pid.try_into()?).context("it has no process id")?;
             let process = register(pidfd_open(own, PidfdFlags::empty())?)?;
             announced.send_replace(Some(Vec::new()));
-            tokio::spawn(await_end(process, Some(child), self.log.clone(), kill.clone(), ended));
+            base::task::spawn(await_end(
+                process,
+                Some(child),
+                self.log.clone(),
+                kill.clone(),
+                ended,
+            ));
         }
         let process = Process { pid, orders: Mutex::new((ours, 0)), notes, end, kill };
         process.send(&self.spec).await?;
@@ -112,7 +118,7 @@ impl Launch {
         let (orders, process) =
             (Mutex::new((UnixStream::from_std(orders)?, 0)), register(process)?);
         let ((ended, end), kill) = (watch::channel(None), CancellationToken::new());
-        tokio::spawn(await_end(process, None, self.log.clone(), kill.clone(), ended));
+        base::task::spawn(await_end(process, None, self.log.clone(), kill.clone(), ended));
         let (pid, notes) =
             (pid.as_raw_nonzero().get().unsigned_abs(), watch::channel(Some(Vec::new())).1);
         let process = Process { pid, orders, notes, end, kill };

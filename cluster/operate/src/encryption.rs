@@ -10,6 +10,7 @@ use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, EncryptError, Encryptor, x25519};
 use age_core::format::{FileKey, Stanza};
 use anyhow::{Context, anyhow, bail, ensure};
+use base::order::Order;
 use settings::of_server::recipient;
 
 /// The first bytes of an encrypted file.
@@ -60,7 +61,7 @@ pub struct Recipients(Vec<x25519::Recipient>);
 
 impl Recipients {
     pub fn new(mut keys: Vec<x25519::Recipient>) -> anyhow::Result<Self> {
-        keys.sort_by_cached_key(ToString::to_string);
+        keys.order_by_key(ToString::to_string);
         keys.dedup_by_key(|key| key.to_string());
         ensure!(
             keys.len() <= MAX_RECIPIENTS,

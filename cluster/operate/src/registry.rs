@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
+use base::order::{CollectOrdered, Order};
 use image_registry::prune::{Pruned, USERS, find_images, prune};
 use image_registry::storage::{Listed, Storage};
 use local::choice::{ClusterChoice, Intent, LocalCluster};
@@ -57,9 +58,9 @@ fn open(cluster: &LocalCluster) -> anyhow::Result<Storage> {
 fn list(cluster: &LocalCluster, format: OutputFlag) -> anyhow::Result<()> {
     let storage = open(cluster)?;
     let mut all = storage.list(&storage.lock()?)?;
-    let children: BTreeSet<_> = all.iter().flat_map(|listed| listed.children.clone()).collect();
+    let children = all.iter().flat_map(|listed| listed.children.clone()).collect_set();
     all.retain(|listed| !listed.tags.is_empty() || !children.contains(&listed.digest));
-    all.sort_by_key(|listed| (listed.repository.clone(), listed.pushed));
+    all.order_by_key(|listed| (listed.repository.clone(), listed.pushed));
     let (mut objects, mut rows) = (Vec::<Value>::new(), Vec::new());
     for listed in &all {
         let (repository, digest) = (listed.repository.to_string(), listed.digest.to_string());

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::ensure;
+use base::order::CollectOrdered;
 use local::command_line::CommandLine;
 use local::data_dir::Entry;
 use local::files;
@@ -49,10 +50,10 @@ impl SecretSettings {
         }
         let resolved = resolve_again(&given, working_directory);
         let entries = resolved.as_ref().unwrap_or(&given).values.entries();
-        let mut found: BTreeMap<String, String> = entries
+        let mut found = entries
             .filter(|(name, kind, _)| *kind == Kind::Secret && *name != JOIN_TOKEN)
             .filter_map(|(name, _, items)| Some((name.to_owned(), items.last()?.clone())))
-            .collect();
+            .collect_map();
         let mut needed = lasting_names(recorded);
         if recorded.variables.is_some() {
             if let Some(token) = variable(environment, "K3S_AGENT_TOKEN") {

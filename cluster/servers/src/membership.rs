@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use axum::http::Request;
+use base::order::Order;
 use run_process::inside::is_inside;
 use serde_json::Value;
 use settings::flags::node_name;
@@ -99,7 +100,7 @@ impl Membership {
         };
         tracing::info!("server {} joins as a learner at {url}", applicant.name);
         members.retain(|member| member.id != added.id);
-        members.sort_by_key(|member| member.id != store.member_id());
+        members.order_by_key(|member| member.id != store.member_id());
         Ok(Accepted { peers: members.into_iter().map(|member| member.peer_urls).collect() })
     }
 

@@ -1,10 +1,10 @@
 //! Servers without a quorum: the diagnosis for `list` and `remove`, and `coracle server recover`.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use base::file::{self, Survives};
+use base::order::CollectOrdered;
 use local::control_planes::{ControlPlane, IsolatedPlanes};
 use local::data_dir::{Entry, lock, store_path};
 use local::files::cannot;
@@ -134,7 +134,7 @@ async fn check_others_are_lost(data_dir: &Path, name: &str) -> anyhow::Result<()
         data_dir.display()
     );
     let others = members.iter().filter(|member| member.id != own);
-    let urls: BTreeSet<String> = others.flat_map(|member| member.peer_urls.clone()).collect();
+    let urls = others.flat_map(|member| member.peer_urls.clone()).collect_set();
     if urls.is_empty() {
         return Ok(());
     }

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use apiserver::{KEY_REPORTS, ROSTER};
+use base::order::Order;
 use controller_manager::PodRanges;
 use serde::{Deserialize, Serialize};
 use store::{
@@ -45,7 +46,7 @@ impl Roster {
     pub async fn list(&self) -> anyhow::Result<Vec<Record>> {
         let request = RangeRequest { range: KeyRange::prefix(ROSTER), ..Default::default() };
         let mut found = self.0.range(request).await?.kvs;
-        found.sort_by_key(|kv| kv.create_revision);
+        found.order_by_key(|kv| kv.create_revision);
         let values = found.iter().map(|kv| kv.value.read()).collect::<Result<Vec<_>, _>>()?;
         Ok(values.iter().filter_map(|value| serde_json::from_slice(value).ok()).collect())
     }

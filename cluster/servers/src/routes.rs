@@ -171,7 +171,7 @@ fn for_administrators() -> Router<Arc<Routes>> {
         answer(async move {
             let order = parse(body).await?;
             let pki = own.data_dir.join("pki");
-            tokio::task::spawn_blocking(move || crate::keys::accept(&pki, &order)).await?
+            base::task::spawn_blocking(move || crate::keys::accept(&pki, &order)).await?
         })
     };
     Router::new()

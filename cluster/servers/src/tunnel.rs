@@ -32,7 +32,7 @@ impl Entrance {
             return Refusal::new(400, "", format!("an upgrade to {PROTOCOL} is expected"))
                 .into_response();
         };
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let Ok(stream) = upgrade.stream().await else { return };
             self.tunnels.hold(&node, stream, self.stop.run_until_cancelled(upgrade.ended())).await;
         });

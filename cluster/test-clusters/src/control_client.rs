@@ -71,6 +71,6 @@ fn is_unserved(error: &anyhow::Error) -> bool {
 
 /// An empty answer reads as `()`.
 fn decode<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
-    serde_json::from_str(if text.is_empty() { "null" } else { text })
+    serde_json::from_slice(if text.is_empty() { b"null" } else { text.as_bytes() })
         .context("cannot read the cluster's response; use the binary that started it")
 }

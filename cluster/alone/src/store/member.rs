@@ -171,7 +171,10 @@ impl Running {
             tracing::info!("serving peer traffic on {url}");
             self.files.push(file);
             let stop = self.peers.stop.clone();
-            self.peers.tasks.spawn(server::serve_peers(store.clone(), listener, demand, stop));
+            base::task::spawn_in(
+                &mut self.peers.tasks,
+                server::serve_peers(store.clone(), listener, demand, stop),
+            );
         }
     }
 
@@ -219,7 +222,10 @@ impl Running {
         }
         self.files.push(file);
         let stop = self.clients.stop.clone();
-        self.clients.tasks.spawn(server::serve(front.into(), listener, demand, limits, stop));
+        base::task::spawn_in(
+            &mut self.clients.tasks,
+            server::serve(front.into(), listener, demand, limits, stop),
+        );
     }
 
     /// Stops clients first: their pending requests need the other members.

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use base::order::Order;
 use certs::{
     Authorities, ClientConfigFiles, LiveServer, PairFiles, Revocations, ServerFiles, Trust,
 };
@@ -40,7 +41,7 @@ impl MemberTls {
             let mut hosts: Vec<String> =
                 urls.iter().filter_map(Url::host).map(str::to_owned).collect();
             hosts.extend(["localhost".to_owned(), "127.0.0.1".to_owned()]);
-            hosts.sort();
+            hosts.order();
             hosts.dedup();
             hosts.retain(|host| !host.is_empty());
             certs::self_signed(&directory, &hosts, security.self_signed_years)

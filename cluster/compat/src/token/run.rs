@@ -61,7 +61,7 @@ async fn create_token(
     } else if create.print_join_command {
         let (admin, token, key) =
             (kubeconfig.clone(), token.reveal(), create.certificate_key.clone());
-        tokio::task::spawn_blocking(move || join_command(&admin, &token, key.as_deref())).await??
+        base::task::spawn_blocking(move || join_command(&admin, &token, key.as_deref())).await??
     } else {
         token.reveal()
     };

@@ -2,11 +2,12 @@
 //!
 //! Each step can be repeated, and the [`Origin`] is written last.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use base::order::CollectOrdered;
+
 pub use local_volumes::{Location, Missing, Origin, Volume, borrowed, locate, users};
 use objects::local_volume::PREFIX;
 
@@ -65,8 +66,7 @@ fn remove_originals_links(path: &Path) -> anyhow::Result<()> {
 fn keep_data_in_use(path: &Path) -> anyhow::Result<()> {
     let directory = Entry::Volumes.at(path);
     let replaced = directory.join(format!("replaced-{}", output::stamp()));
-    let in_use: BTreeSet<PathBuf> =
-        pod_links(path).iter().filter_map(|link| link.canonicalize().ok()).collect();
+    let in_use = pod_links(path).iter().filter_map(|link| link.canonicalize().ok()).collect_set();
     for data in &in_use {
         let Some(name) = data.file_name() else { continue };
         let entry = directory.join(name);

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use base::order::Order;
 use serde_json::Value;
 
 const KUBECONFIG: &[&str] =
@@ -72,7 +73,7 @@ impl Dialect {
             moves.push((std::mem::replace(path, new.clone()), new));
         }
         // A path may begin with another.
-        moves.sort_by_key(|(old, _)| std::cmp::Reverse(old.len()));
+        moves.order_by_key(|(old, _)| std::cmp::Reverse(old.len()));
         for (old, new) in moves {
             let new = Value::from(new).to_string();
             edited = edited.replace(&format!("\"{old}\""), &new).replace(&format!("'{old}'"), &new);

@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use base::order::Order;
 use local::choice::{ClusterChoice, Intent, Reason, parse_name};
 use local::data_dir::Entry;
 use local::kubernetes::elements;
@@ -183,7 +184,7 @@ impl Cluster {
 
 fn report(mut left: Vec<PathBuf>) {
     if !left.is_empty() {
-        left.sort();
+        left.order();
         eprintln!("note: these stay, because the cluster did not create them:");
         left.iter().for_each(|path| eprintln!("  {}", path.display()));
     }

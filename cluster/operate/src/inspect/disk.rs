@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 
+use base::order::Order;
 use kubelet_lite::runtime::host::disk;
 use local::choice::LocalCluster;
 use local::data_dir::{self, Entry};
@@ -73,7 +74,7 @@ fn pods(cluster: &LocalCluster) -> Vec<PathBuf> {
     let own = |root: &Path| [Entry::Pods.at(root), Entry::Runtime.at(root).join("sandboxes")];
     let mut paths = Vec::from_iter(kubelets(&cluster.data_dir).flat_map(|root| own(&root)));
     paths.extend(own(&cluster.data_dir));
-    paths.sort();
+    paths.order();
     paths.dedup();
     paths
 }
@@ -144,7 +145,7 @@ pub fn measure(cluster: &LocalCluster, timeout: Duration) -> Disk {
         let complete = tally.is_complete.load(Ordering::SeqCst);
         Use { name, bytes: tally.bytes.load(Ordering::SeqCst), complete }
     }));
-    uses.sort_by_key(|one| std::cmp::Reverse(one.bytes));
+    uses.order_by_key(|one| std::cmp::Reverse(one.bytes));
     let room = room.get().copied().flatten();
     let bytes = |blocks: u64| room.map(|room| blocks.saturating_mul(room.block_size() as u64));
     let (total, free) =

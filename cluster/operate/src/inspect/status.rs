@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use base::memory::Budget;
+use base::order::Order;
 use local::choice::{ClusterChoice, Intent};
 use local::output::{self, OutputFlag, printable};
 
@@ -115,7 +116,7 @@ fn parts(report: &Report) -> Vec<String> {
 /// Those that are not ready come first.
 fn nodes(nodes: &[NodeRow]) -> Vec<String> {
     let mut nodes: Vec<&NodeRow> = nodes.iter().collect();
-    nodes.sort_by_key(|node| node.ready);
+    nodes.order_by_key(|node| node.ready);
     let width = nodes.iter().map(|node| node.name.len()).max().unwrap_or_default();
     let rows = nodes.iter().map(
         |NodeRow { name, ready, schedulable, simulated, address, pods, .. }| {

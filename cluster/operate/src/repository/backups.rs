@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
+use base::order::Order;
 use local::wait;
 use serde::{Deserialize, Serialize};
 
@@ -61,7 +62,7 @@ impl Repository {
         let files = self.0.list(BACKUPS)?;
         let names = files.iter().filter_map(|file| file.strip_suffix(".json"));
         let mut names: Vec<String> = names.map(str::to_owned).collect();
-        names.sort_by_cached_key(|name| (super::names::parse(name), name.clone()));
+        names.order_by_key(|name| (super::names::parse(name), name.clone()));
         Ok(names)
     }
 

@@ -3,9 +3,10 @@
 //! A cluster and its copies have the same UID and keys, but histories of their own. Each has a *line* of backups,
 //! numbered in the order of their first backups. Times and revisions are compared only within a line.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
+use base::order::CollectOrdered;
 use serde::{Deserialize, Serialize};
 
 use super::writer::{Writer, follows};
@@ -62,7 +63,7 @@ impl Lines {
         let known = || self.backups(line).filter_map(|backup| backup.lineage.writer.as_ref());
         let Some(last) = known().next_back() else { return Vec::new() };
         let present = known().filter(|writer| writer.store == last.store);
-        let by_member: BTreeMap<_, _> = present.map(|writer| (&writer.member, writer)).collect();
+        let by_member = present.map(|writer| (&writer.member, writer)).collect_map();
         by_member.into_values().collect()
     }
 

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use anyhow::Context;
+use base::order::Order;
 use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
 use local::{files, node_name};
@@ -64,7 +65,7 @@ impl Writer {
         };
         let store = data_dir::store_path(path);
         if let Some(mut etcd) = record.external_etcd()? {
-            etcd.etcd_servers.sort();
+            etcd.etcd_servers.order();
             let endpoints = etcd.etcd_servers.join(",");
             // These name another etcd on each host.
             let is_local =

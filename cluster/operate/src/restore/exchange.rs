@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use base::order::{CollectOrdered, Order};
 use local::data_dir::{self, Entry, FORMAT};
 use local::{files, output};
 use serde::{Deserialize, Serialize};
@@ -70,8 +71,8 @@ impl Entries {
                 files::rename(&from.join(name), &root.join(name))?;
             }
         }
-        let parents: BTreeSet<&Path> =
-            self.names().flat_map(|name| Path::new(name).ancestors().skip(1)).collect();
+        let parents =
+            self.names().flat_map(|name| Path::new(name).ancestors().skip(1)).collect_set();
         for directory in parents.iter().flat_map(|parent| [aside.join(parent), root.join(parent)]) {
             if directory.is_dir() {
                 base::file::sync_directory(&directory)?;
@@ -196,10 +197,10 @@ impl Journal {
         let sources: Vec<PathBuf> =
             self.entries.iter().map(|entries| entries.root(data_dir).join(source)).collect();
         let names = self.entries.iter().flat_map(Entries::names);
-        let parents: BTreeSet<PathBuf> = names
+        let parents = names
             .flat_map(|name| Path::new(name).ancestors().skip(1))
             .map(Path::to_owned)
-            .collect();
+            .collect_set();
         self.perform(data_dir, &sources, format)?;
         files::remove(&Entry::Exchange.at(&data_dir.join(source)))?;
         for source in &sources {
@@ -266,7 +267,7 @@ pub fn present_format(data_dir: &Path) -> String {
 pub fn replaced_names(data_dir: &Path) -> anyhow::Result<Vec<String>> {
     let mut names = files::names(data_dir)?;
     names.retain(|name| data_dir::matches(Entry::Replaced.name(), name));
-    names.sort();
+    names.order();
     Ok(names)
 }
 

@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use base::order::Order;
 use kubelet_lite::runtime::host::tree;
 use local::data_dir::{self, Entry, FORMAT, IMAGES, SERVER, STORE, VOLUMES};
 use local::nodes::Roster;
@@ -170,7 +171,7 @@ impl Staging {
                 names.extend(files::names(&self.entry(shared))?.into_iter().map(below));
                 let present = files::names(&place)?.into_iter().map(below);
                 names.extend(present.filter(|name| data_dir::is_own(name)));
-                names.sort();
+                names.order();
                 names.dedup();
             }
         }

@@ -1,8 +1,8 @@
 //! What a rollback of the store undoes.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
+use base::order::CollectOrdered;
 use local::output::printable;
 use local::{data_dir, files};
 use store::snapshot::{Contents, SnapshotFormat};
@@ -37,7 +37,7 @@ pub fn since(saved: &Path, path: &Path) -> anyhow::Result<Vec<String>> {
 
 fn describe(saved: &Contents, present: &Contents) -> Vec<String> {
     let all = saved.below(REGISTRY.as_bytes()).chain(present.below(REGISTRY.as_bytes()));
-    let keys: BTreeSet<_> = all.map(|stored| &stored.key).collect();
+    let keys = all.map(|stored| &stored.key).collect_set();
     let mut created = Vec::new();
     let mut changed = Vec::new();
     let mut deleted = Vec::new();

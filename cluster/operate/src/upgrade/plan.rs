@@ -1,6 +1,7 @@
 //! The steps of an upgrade or a rollback, each with the number of its host.
 
 use anyhow::{Context, bail, ensure};
+use base::order::Order;
 
 use super::peers;
 use super::report::{Release, Report, Role};
@@ -42,7 +43,7 @@ pub fn rollback(hosts: &[Report]) -> Plan {
     let mut due = by_role(hosts);
     due.retain(|at| hosts[*at].running != hosts[*at].saved);
     due.reverse();
-    due.sort_by_key(|at| hosts[*at].running.is_some() || hosts[*at].role == Role::Agent);
+    due.order_by_key(|at| hosts[*at].running.is_some() || hosts[*at].role == Role::Agent);
     due.into_iter().map(|at| (at, Step::Revert)).collect()
 }
 
@@ -56,7 +57,7 @@ pub fn rollback_with_data(hosts: &[Report]) -> anyhow::Result<Plan> {
 /// The hosts, beginning with the server that has the earliest snapshot.
 fn by_snapshot(hosts: &[Report]) -> anyhow::Result<Vec<usize>> {
     let mut order = by_role(hosts);
-    order.sort_by_key(|at| (hosts[*at].role, hosts[*at].time));
+    order.order_by_key(|at| (hosts[*at].role, hosts[*at].time));
     let first = order.first().map(|at| &hosts[*at]).filter(|host| host.role == Role::Server);
     let first = first.context("--data needs the servers; add them with --host")?;
     ensure!(first.has_store, "the store is an external etcd; restore it from upgrade/store.db");
@@ -101,7 +102,7 @@ pub fn checks(plan: &Plan) -> Plan {
 
 fn by_role(hosts: &[Report]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..hosts.len()).collect();
-    order.sort_by_key(|at| hosts[*at].role);
+    order.order_by_key(|at| hosts[*at].role);
     order
 }
 

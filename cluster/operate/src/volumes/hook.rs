@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use base::order::CollectOrdered;
 use local::kubernetes::{elements, text};
 use serde_json::Value;
 
@@ -89,8 +90,7 @@ pub fn has_hooks(pod: &Value) -> bool {
 pub fn groups(pods: &[Value], saved: &BTreeSet<&str>) -> anyhow::Result<Vec<Group>> {
     let mut groups: Vec<Group> = Vec::new();
     for pod in pods {
-        let claims: BTreeSet<String> =
-            claims(pod).filter(|claim| saved.contains(&**claim)).collect();
+        let claims = claims(pod).filter(|claim| saved.contains(&**claim)).collect_set();
         if claims.is_empty() {
             continue;
         }

@@ -1,6 +1,6 @@
 //! The supervisor's rows and the parts' own reports, joined for the kubelet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,7 +39,7 @@ pub struct Board {
 struct State {
     is_open: bool,
     /// By the kind's name, with the number of restarts before it.
-    reports: BTreeMap<&'static str, (Report, u32)>,
+    reports: HashMap<&'static str, (Report, u32)>,
 }
 
 impl Board {

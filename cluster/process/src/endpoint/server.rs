@@ -66,7 +66,7 @@ impl Facts {
         let first = self.control_planes.iter().find(|(name, _)| runs(name));
         let (_, directory) =
             first.cloned().ok_or_else(|| anyhow::anyhow!("no control plane runs"))?;
-        tokio::task::spawn_blocking(move || question(&directory)).await?
+        base::task::spawn_blocking(move || question(&directory)).await?
     }
 }
 

@@ -54,6 +54,6 @@ async fn request_releases() {
         request_release();
         release_if_requested();
         // The threads of the blocking pool take such work in turn. A former worker among them has many pages.
-        tokio::task::spawn_blocking(release_if_requested);
+        base::task::spawn_blocking(release_if_requested);
     }
 }

@@ -32,7 +32,7 @@ pub enum Addressing {
 /// Watches for as long as there is a receiver. Needs a tokio runtime.
 pub fn start(address: IpAddr, addressing: Addressing) -> HostWatch {
     let (sender, receiver) = watch::channel(HostState { address, time_jumps: 0 });
-    tokio::spawn(run(sender, addressing));
+    base::task::spawn(run(sender, addressing));
     receiver
 }
 

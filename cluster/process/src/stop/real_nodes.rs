@@ -39,7 +39,7 @@ impl RealNodes {
         if self.0.borrow().is_empty() {
             return false;
         }
-        let query = tokio::task::spawn_blocking(local::systemd::is_shutting_down);
+        let query = base::task::spawn_blocking(local::systemd::is_shutting_down);
         matches!(tokio::time::timeout(QUERY_TIMEOUT, query).await, Ok(Ok(true)))
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base::order::Order;
 use futures::future::join_all;
 use kubelet_lite::pod::time::holds_within;
 use kubelet_lite::shutdown::{Remaining, Stage};
@@ -211,7 +212,7 @@ async fn advance(nodes: &[Node], stage: Stage) -> Remaining {
 }
 
 fn progress_line(mut pods: Vec<String>, stage: Stage) -> String {
-    pods.sort();
+    pods.order();
     if pods.len() > MAX_NAMES {
         let rest = pods.split_off(MAX_NAMES);
         pods.push(format!("and {} more", rest.len()));

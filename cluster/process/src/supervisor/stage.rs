@@ -107,7 +107,7 @@ impl Stage {
         let watched = Watched { name, kind, row: self.supervisor.add(name), stop: self.token() };
         // At the highest level, so that every line that is logged tells its part.
         let span = tracing::error_span!(parent: None, "part", name = %name);
-        self.tasks.spawn(watched.run(start).instrument(span));
+        base::task::spawn(self.tasks.track_future(watched.run(start).instrument(span)));
     }
 
     /// Tells all parts to stop, and waits until they have.

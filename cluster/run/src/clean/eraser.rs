@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
+use base::order::Order;
 use kubelet_lite::runtime::host::{mounts, tree};
 use local::data_dir::volumes::users;
 use local::data_dir::{self, Entry, HALF_REMOVED, OnRemoval, matches};
@@ -131,7 +132,7 @@ impl Eraser {
         layout: fn(&str) -> Option<Entry>,
     ) -> anyhow::Result<()> {
         let mut found = children(directory)?;
-        found.sort_by_key(|(name, _)| LAST.iter().position(|last| last.name() == name));
+        found.order_by_key(|(name, _)| LAST.iter().position(|last| last.name() == name));
         for (name, path) in found {
             match layout(&name) {
                 Some(Entry::LostAndFound) => {}

@@ -72,7 +72,7 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     let ended = match runtime_dir {
         Some(runtime_dir) => {
             let data_dir = files::parent(runtime_dir).to_owned();
-            tokio::task::spawn_blocking(move || run_isolated::sweep(&data_dir)).await?;
+            base::task::spawn_blocking(move || run_isolated::sweep(&data_dir)).await?;
             run_data_plane::await_orphans(runtime_dir).await;
             run_data_plane::end(runtime_dir).await
         }

@@ -5,7 +5,7 @@
 //! are looked at only if a cluster is in doubt.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -128,7 +128,7 @@ pub fn namespace_of(pid: i32, kind: &str) -> Option<u64> {
 /// Facts from a look at all processes.
 struct Host {
     shims: Vec<Shim>,
-    network_namespaces: BTreeSet<u64>,
+    network_namespaces: HashSet<u64>,
     /// True if a process without a record may run a cluster, visibly or not.
     has_unrecorded_cluster: bool,
 }
@@ -136,7 +136,7 @@ struct Host {
 impl Host {
     fn scan() -> Self {
         let own = program(std::process::id()).unwrap_or_default();
-        let recorded: BTreeSet<u32> =
+        let recorded: HashSet<u32> =
             record::tags().iter().filter_map(|tag| Some(record::read(tag)?.pid)).collect();
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
@@ -166,7 +166,7 @@ impl Host {
 }
 
 /// Inodes of the network namespaces that have a name, and so exist without a process.
-fn named_namespaces() -> BTreeSet<u64> {
+fn named_namespaces() -> HashSet<u64> {
     let entries = fs::read_dir(network::netns::DIRECTORY).into_iter().flatten().flatten();
     entries.filter_map(|entry| Some(fs::metadata(entry.path()).ok()?.ino())).collect()
 }

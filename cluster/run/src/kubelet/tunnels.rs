@@ -50,7 +50,7 @@ impl Tunnels {
             open.retain(|server, _| servers.contains(server));
             for server in servers {
                 open.entry(server).or_insert_with_key(|server| {
-                    AbortOnDropHandle::new(tokio::spawn(keep(
+                    AbortOnDropHandle::new(base::task::spawn(keep(
                         server.clone(),
                         tls.clone(),
                         self.kubelet,

@@ -65,7 +65,7 @@ impl PodNetwork {
             inherited = kept.take();
         }
         let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
-        let locked = tokio::task::spawn_blocking(move || {
+        let locked = base::task::spawn_blocking(move || {
             let lock = HostLock::take()?;
             // Without root, and from an isolated node, the traces of other clusters are out of reach.
             let others = match node_netns::is_separate() || network::isolation::is_inside() {

@@ -48,7 +48,7 @@ impl Backups {
                 tokio::time::sleep(Duration::from_secs(left).min(LONGEST_SLEEP)).await;
             }
             let backups = self.clone();
-            let made = tokio::task::spawn_blocking(move || backups.make()).await;
+            let made = base::task::spawn_blocking(move || backups.make()).await;
             let made = made
                 .map_err(anyhow::Error::from)
                 .flatten()

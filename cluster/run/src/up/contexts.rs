@@ -39,7 +39,7 @@ impl Contexts {
                 continue;
             }
             let contexts = self.clone();
-            match tokio::task::spawn_blocking(move || contexts.pass_on()).await? {
+            match base::task::spawn_blocking(move || contexts.pass_on()).await? {
                 Ok(true) => passed_on = modified,
                 Ok(false) => {}
                 Err(error) => {

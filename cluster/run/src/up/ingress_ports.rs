@@ -7,6 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
 
+use base::order::Order;
 use network::handover::Sockets;
 use proxy::edge::{HTTP, HTTPS, NodePort};
 use run_data_plane::Legacy;
@@ -47,7 +48,7 @@ impl IngressPorts {
     ) -> anyhow::Result<Self> {
         let (http, https) = (all.services.ingress_http_port, all.services.ingress_https_port);
         let mut further = Vec::from_iter(all.services.gateway_port.iter().copied());
-        further.sort();
+        further.order();
         further.dedup();
         further.retain(|port| {
             ![HTTP, HTTPS].contains(&port.get()) && ![http, https].contains(&Some(*port))

@@ -47,7 +47,7 @@ impl Pki {
 
     /// Completes the files on another thread, which begins before the result is awaited.
     pub fn start(config: PkiConfig) -> impl Future<Output = anyhow::Result<Self>> {
-        let preparing = tokio::task::spawn_blocking(move || {
+        let preparing = base::task::spawn_blocking(move || {
             let (pki, protocol) = (config.pki.clone(), config.protocol.clone());
             let (rotation, status) =
                 Rotation::start(config).context("cannot prepare the certificates")?;

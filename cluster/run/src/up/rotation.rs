@@ -98,7 +98,7 @@ impl Rotation {
             }
             let (config, current) = (Arc::clone(&self.config), Arc::clone(&self.pki));
             let outcome =
-                tokio::task::spawn_blocking(move || run_round(&config, Some((&current, address))))
+                base::task::spawn_blocking(move || run_round(&config, Some((&current, address))))
                     .await;
             match outcome.context("a round of the rotation was interrupted").flatten() {
                 Ok((round, seen)) => {
@@ -165,7 +165,7 @@ async fn share_keys(data_dir: &Path) {
     let Ok(Some(planes)) = IsolatedPlanes::read(data_dir) else { return };
     loop {
         let planes = planes.clone();
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || planes.share_keys()).await {
+        if let Ok(Err(error)) = base::task::spawn_blocking(move || planes.share_keys()).await {
             tracing::error!("{error:#}");
             tokio::time::sleep(PAUSE_AFTER_FAILURE).await;
         }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use base::order::CollectOrdered;
 use certs::cluster::AuthorityKind;
 use certs::rotation::{REVOCATION_LISTS, Step};
 use certs::x509::Certificate;
@@ -68,7 +69,7 @@ impl<'a> Followers<'a> {
         let data_dir = planes[0].data_dir.clone();
         let roster = Roster::read(&data_dir)?;
         let members = roster.members().into_iter().filter(|(_, member)| member.stopped);
-        let stopped: BTreeSet<String> = members.map(|(number, _)| roster.name(number)).collect();
+        let stopped = members.map(|(number, _)| roster.name(number)).collect_set();
         // The lock of the first isolated control plane's directory is the machine's.
         planes.retain(|one| {
             data_dir::holder(&one.data_dir).is_some() && !stopped.contains(&one.name)

@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use base::order::Order;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::text;
@@ -45,7 +46,7 @@ impl Webhooks {
                 .retain(|one| !text(&one.object, "apiVersion").starts_with("cert-manager.io/"));
         }
         // The controller starts only after the other objects are applied.
-        manifests.sort_by_key(|one| text(&one.object, "kind").ends_with("WebhookConfiguration"));
+        manifests.order_by_key(|one| text(&one.object, "kind").ends_with("WebhookConfiguration"));
         let temporary = directory.join("controller");
         let written =
             credentials.write_server(&temporary.join(CERTIFICATES), names.into_iter().collect());

@@ -3,6 +3,7 @@
 //! Each possible rule has lots, and each lot is a hash of the seed and the rule. The rules with the lowest lots
 //! are drawn. A generator would give every seed other rules as soon as the controller made one request more.
 
+use base::order::Order;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -62,7 +63,7 @@ pub fn draw(seed: u64, sites: &[(Site, u64)], excluded: &[Fault]) -> Vec<FaultRu
         }
     }
     candidates.retain(|(_, rule)| !excluded.contains(&rule.fault));
-    candidates.sort_by_key(|(lot, _)| *lot);
+    candidates.order_by_key(|(lot, _)| *lot);
     let wanted = FEWEST_RULES + hash(seed, "rules", 0) % (MOST_RULES - FEWEST_RULES + 1);
     let mut drawn =
         Vec::from_iter(candidates.into_iter().take(wanted as usize).map(|(_, rule)| rule));

@@ -242,7 +242,9 @@ impl Faults {
         let Some(around) = self.surroundings.get() else { return false };
         let (admin, request) = (around.admin.clone(), request.clone());
         // A task of its own ends the change even if the client leaves.
-        tokio::spawn(async move { rival::change(&admin, &request).await }).await.unwrap_or(false)
+        base::task::spawn_for_result(async move { rival::change(&admin, &request).await })
+            .await
+            .unwrap_or(false)
     }
 
     async fn crash(&self) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::Order;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -104,7 +105,7 @@ impl State {
         }
         let total: usize = counts.values().sum();
         let mut counts = Vec::from_iter(counts);
-        counts.sort_by_key(|(work, count)| (matches!(work, Work::Other(_)), total - count));
+        counts.order_by_key(|(work, count)| (matches!(work, Work::Other(_)), total - count));
         let finished = counts.into_iter().take(NAMED).map(|(work, count)| {
             format!("{} ({count} of the last {total} requests)", work.description())
         });

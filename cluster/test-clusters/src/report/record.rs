@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, SystemTime};
 
+use base::order::Order;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -158,7 +159,7 @@ impl Record {
     pub fn report(&self, now: SystemTime) -> Report {
         let counts = self.counts.rows.iter();
         let mut loops = Vec::from_iter(self.loops.longest.rows.values().cloned());
-        loops.sort_by_key(|found| Reverse(found.writes));
+        loops.order_by_key(|found| Reverse(found.writes));
         Report {
             since: Timestamp::try_from(self.since).unwrap_or_default().to_string(),
             seconds: self.seconds_until(now),
@@ -202,7 +203,7 @@ impl Record {
                     message: message.clone(),
                 }
             }));
-        all.sort_by_key(|refused| Reverse(refused.count));
+        all.order_by_key(|refused| Reverse(refused.count));
         let mut seen = BTreeSet::new();
         all.retain(|refused| seen.insert((refused.action.clone(), refused.code)));
         all
@@ -218,7 +219,7 @@ impl Record {
             let requests = totals.get(name.as_str()).copied().unwrap_or_default();
             User { name: name.clone(), kind, requests }
         }));
-        users.sort_by_key(|user| (user.kind, Reverse(user.requests)));
+        users.order_by_key(|user| (user.kind, Reverse(user.requests)));
         users
     }
 }
@@ -233,7 +234,7 @@ fn increment(table: &mut Table<Action, u64>, action: Action) {
 fn findings(table: &Table<Action, u64>) -> Vec<Finding> {
     let rows = table.rows.iter().map(|(action, &count)| Finding { action: action.clone(), count });
     let mut findings = Vec::from_iter(rows);
-    findings.sort_by_key(|finding| Reverse(finding.count));
+    findings.order_by_key(|finding| Reverse(finding.count));
     findings
 }
 

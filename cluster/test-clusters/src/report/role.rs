@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::CollectOrdered;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -40,7 +41,7 @@ pub fn documents(manifests: Vec<Value>) -> anyhow::Result<String> {
 /// A ClusterRole, and a Role for each namespace that needs more.
 pub fn manifests(user: &str, permissions: &[Permission]) -> Vec<Value> {
     let mut by_namespace: BTreeMap<&str, Vec<&Permission>> = BTreeMap::new();
-    let own = BTreeSet::from_iter(permissions.iter().filter(|right| right.user == user));
+    let own = permissions.iter().filter(|right| right.user == user).collect_set();
     for &right in &own {
         let mut everywhere = right.clone();
         everywhere.target.namespace.clear();

@@ -1,5 +1,6 @@
 //! The report as text for a terminal, whole or as the summary of a failed command.
 
+use base::order::Order;
 use base::text::cut;
 use local::output::{printable, table_text};
 use serde_json::Value;
@@ -203,7 +204,7 @@ fn field_lines(change: &Change) -> Vec<String> {
     }
     // The times of conditions tell least.
     let mut fields = Vec::from_iter(&change.fields);
-    fields.sort_by_key(|field| field.path.ends_with("Time"));
+    fields.order_by_key(|field| field.path.ends_with("Time"));
     let shown = fields.into_iter().take(FIELDS);
     let mut lines = Vec::from_iter(shown.map(|Field { path, from, to }| {
         format!("{path}: {} -> {}", value(from.as_ref()), value(to.as_ref()))

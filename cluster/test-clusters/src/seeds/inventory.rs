@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::CollectOrdered;
 use objects::fields::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -21,10 +22,10 @@ impl Inventory {
     /// remove: how much of that there is depends on how far the controller got before the test cleaned up.
     pub fn of(objects: &[Value]) -> Self {
         let is_deleted = |object: &Value| !text(object, "metadata.deletionTimestamp").is_empty();
-        let uids = BTreeSet::from_iter(objects.iter().map(|object| text(object, "metadata.uid")));
+        let uids = objects.iter().map(|object| text(object, "metadata.uid")).collect_set();
         let ending =
             objects.iter().filter(|object| object["kind"] == "Namespace" && is_deleted(object));
-        let ending = BTreeSet::from_iter(ending.map(|namespace| text(namespace, "metadata.name")));
+        let ending = ending.map(|namespace| text(namespace, "metadata.name")).collect_set();
         let is_passing = |owner: &Value| {
             matches!(text(owner, "apiVersion"), "apps/v1" | "batch/v1")
                 || owner["kind"] == "Service"
@@ -61,7 +62,7 @@ impl Inventory {
     /// names.
     pub fn differences(&self, usual: &[Self]) -> Vec<String> {
         let none = BTreeSet::new();
-        let kinds = BTreeSet::from_iter(usual.iter().chain([self]).flat_map(|one| one.0.keys()));
+        let kinds = usual.iter().chain([self]).flat_map(|one| one.0.keys()).collect_set();
         let difference = |kind: &String| {
             let own = self.0.get(kind).unwrap_or(&none);
             let mut others = usual.iter().map(|one| one.0.get(kind).unwrap_or(&none));

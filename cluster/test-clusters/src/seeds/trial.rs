@@ -1,12 +1,12 @@
 //! One run of a search in a process of its own, and the files by which the two processes talk.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use base::order::{CollectOrdered, Order as _};
 use local::command_line::CommandLine;
 use local::exit::Usage;
 use local::janitor::Scratch;
@@ -61,9 +61,9 @@ pub struct Outcome {
 impl Outcome {
     /// Of several API servers. The timeline is that of the busiest one in which a rule has fired.
     pub fn merge(mut all: Vec<Self>) -> Self {
-        all.sort_by_key(|one| (!one.fired.is_empty(), one.report.timeline.len()));
+        all.order_by_key(|one| (!one.fired.is_empty(), one.report.timeline.len()));
         let mut merged = all.pop().unwrap_or_default();
-        let mut sites = BTreeMap::from_iter(std::mem::take(&mut merged.sites));
+        let mut sites = std::mem::take(&mut merged.sites).into_iter().collect_map();
         for other in all {
             for (site, count) in other.sites {
                 let most = sites.entry(site).or_default();

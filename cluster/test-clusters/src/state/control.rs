@@ -164,5 +164,5 @@ async fn reset(extract::State(states): Shared, file: Bytes) -> Result<(), Refusa
     let given = (!file.is_empty()).then(|| State::decode(file)).transpose();
     let given = given.map_err(|error| Refusal::bad_request(format!("the state: {error}")))?;
     // A task of its own, so that a client that leaves does not leave half a reset.
-    tokio::spawn(states.reset(given)).await.context("the reset has failed")?
+    base::task::spawn_for_result(states.reset(given)).await.context("the reset has failed")?
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use base::order::Order;
 use bytes::Bytes;
 use serde::Deserialize;
 
@@ -59,7 +60,7 @@ impl Difference {
             saved.iter().filter(|&(key, value)| now.get(key) != Some(value) && !stays(key));
         let mut deletions: Vec<Bytes> =
             owners_first(deleted.collect()).into_iter().map(|(key, _)| key).collect();
-        deletions.sort_by_key(|key| is_container(key));
+        deletions.order_by_key(|key| is_container(key));
         let (containers, contents) =
             owners_first(written.collect()).into_iter().partition(|(key, _)| is_container(key));
         Self { deletions, containers, contents }
@@ -97,7 +98,7 @@ fn owners_first(entries: Vec<(&Bytes, &Bytes)>) -> Vec<(Bytes, Bytes)> {
         depths = all.iter().map(depth).collect();
     }
     let mut sorted: Vec<_> = depths.into_iter().zip(entries).collect();
-    sorted.sort_by_key(|(depth, _)| *depth);
+    sorted.order_by_key(|(depth, _)| *depth);
     sorted.into_iter().map(|(_, (key, value))| (key.clone(), value.clone())).collect()
 }
 

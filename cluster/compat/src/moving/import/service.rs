@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use settings::flags::assignments;
 
 use super::distribution::{Root, optional};
@@ -41,9 +42,11 @@ impl Service {
         let values =
             |key: &'static str| text.lines().filter_map(move |line| line.trim().strip_prefix(key));
         let pairs = values("Environment=").flat_map(words);
-        let mut variables = BTreeMap::from_iter(pairs.filter_map(|pair| {
-            pair.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
-        }));
+        let mut variables = pairs
+            .filter_map(|pair| {
+                pair.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
+            })
+            .collect_map();
         for file in values("EnvironmentFile=").filter(|file| !file.is_empty()) {
             let text = optional(&root.at(file.trim_start_matches('-')))?;
             variables.extend(assignments(&text.unwrap_or_default()));

@@ -39,7 +39,7 @@ impl Follower {
             }
             let changed;
             (changed, tracker) =
-                tokio::task::spawn_blocking(move || (tracker.read_changed(), tracker)).await?;
+                base::task::spawn_blocking(move || (tracker.read_changed(), tracker)).await?;
             if !changed.is_empty() {
                 if self.defines_charts {
                     run_helm::define_for(&self.connector, &changed).await;

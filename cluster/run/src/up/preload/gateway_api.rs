@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use base::order::Order;
 use certs::ServerTrust;
 use http_client::{Client, Connector, Get, Limits, Proxy, Redirects, Versions};
 use kubelet_lite::rest;
@@ -97,7 +98,7 @@ impl GatewayApi {
             })?,
         };
         // That of Gateways comes last, so that a start which is cut short is completed by the next.
-        all.sort_by_key(|one| text(one, "metadata.name") == main);
+        all.order_by_key(|one| text(one, "metadata.name") == main);
         for definition in &all {
             let name = text(definition, "metadata.name");
             match rest::create::<Value>(client, DEFINITIONS, definition).await {

@@ -124,7 +124,7 @@ async fn retry_all(
             failed.retain_mut(|one| !one.retry(&data_dir));
             failed
         };
-        failed = tokio::task::spawn_blocking(retry).await?;
+        failed = base::task::spawn_blocking(retry).await?;
         reporter.report(PART, failed.iter().map(Failed::fault));
     }
     Ok(())
