@@ -1,5 +1,6 @@
 //! The readiness of a Node, and the changes of the API for a node that is stopped or removed.
 
+use base::task::BoxFuture;
 use client::light::{Node, Pod};
 use kube::api::{Api, ListParams};
 use kubelet_lite::pod::time::Time;
@@ -13,17 +14,22 @@ pub fn node_is_ready(node: &Node) -> bool {
 }
 
 /// The Node goes first, so that no pod is made for it again. Its pods would otherwise wait for their collector.
-pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {
-    let at_once = json!({"gracePeriodSeconds": 0});
-    unless_gone(rest::delete(admin, &format!("/api/v1/nodes/{name}"), &at_once).await)?;
-    let bound = ListParams::default().fields(&format!("spec.nodeName={name}"));
-    for pod in Api::<Pod>::all(admin.clone()).list(&bound).await?.items {
-        let [namespace, name] = [&pod.metadata.namespace, &pod.metadata.name]
-            .map(|it| it.as_deref().unwrap_or_default());
-        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        unless_gone(rest::delete(admin, &path, &at_once).await)?;
-    }
-    Ok(())
+pub fn delete_objects<'a>(
+    admin: &'a kube::Client,
+    name: &'a str,
+) -> BoxFuture<'a, kube::Result<()>> {
+    Box::pin(async move {
+        let at_once = json!({"gracePeriodSeconds": 0});
+        unless_gone(rest::delete(admin, &format!("/api/v1/nodes/{name}"), &at_once).await)?;
+        let bound = ListParams::default().fields(&format!("spec.nodeName={name}"));
+        for pod in Api::<Pod>::all(admin.clone()).list(&bound).await?.items {
+            let [namespace, name] = [&pod.metadata.namespace, &pod.metadata.name]
+                .map(|it| it.as_deref().unwrap_or_default());
+            let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
+            unless_gone(rest::delete(admin, &path, &at_once).await)?;
+        }
+        Ok(())
+    })
 }
 
 /// Takes the pods of a stopped node out of their Services, where they would stay until its Lease has run out.

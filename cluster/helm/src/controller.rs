@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::backoff::{Backoff, Bounds};
 use client::leader::IsAlone;
 use client::{Cache, Connector, ObjectKey, cache};
@@ -48,25 +49,32 @@ type Failures = watch::Sender<BTreeMap<ObjectKey, String>>;
 impl Controller {
     /// The controller waits until the definitions are marked as its own, which `defines` sees to. With `shared`, it
     /// runs while that server holds a Lease.
-    pub async fn start(self, stage: &Stage, defines: bool, shared: Option<(&str, IsAlone)>) {
-        let client = client_of(&self.connector);
-        if defines && let Err(error) = define(&client, true).await {
-            let fault = Fault::new(
-                "--helm-charts",
-                "NotDefined",
-                &format!("{}; the next start tries again", client::readable(&*error)),
-            );
-            self.reporter.report(PART, [fault].into_iter());
-        }
-        let mut work: Work = Arc::new(move |stop| Box::pin(self.clone().run(stop)));
-        if let Some((server, is_alone)) = shared {
-            work = under_lease(PART, client.clone(), server, is_alone, work);
-        }
-        stage.part(PART, (client, work), |(client, work), stop| async move {
-            if stop.run_until_cancelled(until_defined(&client, &stop)).await.is_some() {
-                work(stop).await;
+    pub fn start<'a>(
+        self,
+        stage: &'a Stage,
+        defines: bool,
+        shared: Option<(&'a str, IsAlone)>,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let client = client_of(&self.connector);
+            if defines && let Err(error) = define(&client, true).await {
+                let fault = Fault::new(
+                    "--helm-charts",
+                    "NotDefined",
+                    &format!("{}; the next start tries again", client::readable(&*error)),
+                );
+                self.reporter.report(PART, [fault].into_iter());
             }
-        });
+            let mut work: Work = Arc::new(move |stop| Box::pin(self.clone().run(stop)));
+            if let Some((server, is_alone)) = shared {
+                work = under_lease(PART, client.clone(), server, is_alone, work);
+            }
+            stage.part(PART, (client, work), |(client, work), stop| async move {
+                if stop.run_until_cancelled(until_defined(&client, &stop)).await.is_some() {
+                    work(stop).await;
+                }
+            });
+        })
     }
 
     async fn run(self, stop: CancellationToken) {

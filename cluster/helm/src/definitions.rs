@@ -1,5 +1,6 @@
 //! The two CustomResourceDefinitions, and the mark by which they are this controller's.
 
+use base::task::BoxFuture;
 use client::Connector;
 use kubelet_lite::rest::{self, PatchKind};
 use objects::fields::text;
@@ -14,16 +15,19 @@ pub(super) const CHARTS: (&str, &str) = ("HelmChart", "helmcharts");
 pub(super) const CONFIGS: (&str, &str) = ("HelmChartConfig", "helmchartconfigs");
 
 /// Creates the definitions if manifests need them and do not bring their own. A failure shows when these are applied.
-pub async fn define_for(connector: &Connector, all: &[Manifest]) {
-    let is_needed =
-        all.iter().any(|one| text(&one.object, "apiVersion").split('/').next() == Some(GROUP));
-    let is_brought = all.iter().filter_map(Manifest::definition).any(|name| name.ends_with(GROUP));
-    if is_needed
-        && !is_brought
-        && let Err(error) = define(&client_of(connector), false).await
-    {
-        tracing::warn!("cannot define HelmCharts: {}", client::readable(&*error));
-    }
+pub fn define_for<'a>(connector: &'a Connector, all: &'a [Manifest]) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let is_needed =
+            all.iter().any(|one| text(&one.object, "apiVersion").split('/').next() == Some(GROUP));
+        let is_brought =
+            all.iter().filter_map(Manifest::definition).any(|name| name.ends_with(GROUP));
+        if is_needed
+            && !is_brought
+            && let Err(error) = define(&client_of(connector), false).await
+        {
+            tracing::warn!("cannot define HelmCharts: {}", client::readable(&*error));
+        }
+    })
 }
 
 /// `takes_over` also marks definitions that exist.

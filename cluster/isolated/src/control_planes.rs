@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt;
 
 use anyhow::{anyhow, ensure};
 use futures::StreamExt;
+use futures::future::LocalBoxFuture;
 use futures::stream::FuturesUnordered;
 use local::control_planes::{ControlPlane, IsolatedPlanes};
 use local::data_dir::{self, Entry};
@@ -23,56 +24,58 @@ struct Started {
 impl Fleet {
     /// Starts the nodes that are not stopped, and returns the notes for the user once they are ready. A minority of
     /// the control planes may fail.
-    pub async fn start_all(&mut self) -> anyhow::Result<Vec<String>> {
-        let planes = IsolatedPlanes::read(&self.plan.data_dir)?;
-        let mut notes = planes.as_ref().map(prepare).transpose()?.unwrap_or_default();
-        let all = planes.iter().flat_map(IsolatedPlanes::all);
-        let damaged_before: Vec<_> = all.map(|plane| (plane, damaged_store(plane))).collect();
-        let (members, new): (Vec<_>, Vec<_>) =
-            (1..=self.roster.control_planes()).partition(|number| self.has_joined(*number));
-        // Together, because none is ready without a quorum.
-        for number in &members {
-            self.launch(*number).await?;
-        }
-        let started = self.await_majority(&members).await?;
-        let is_complete = started.notes.len() == members.len();
-        notes.extend(started.notes.into_values().next().unwrap_or_default());
-        for (number, failure) in started.failures {
-            self.halt(number).await;
-            let name = self.roster.name(number);
-            let note = format!(
-                "{failure:#}; the cluster runs without it until `coracle node start {name}`"
-            );
-            notes.push(note.replace('\n', "; "));
-        }
-        for (plane, before) in damaged_before {
-            if damaged_store(plane) != before {
-                notes.push(format!(
+    pub fn start_all(&mut self) -> LocalBoxFuture<'_, anyhow::Result<Vec<String>>> {
+        Box::pin(async move {
+            let planes = IsolatedPlanes::read(&self.plan.data_dir)?;
+            let mut notes = planes.as_ref().map(prepare).transpose()?.unwrap_or_default();
+            let all = planes.iter().flat_map(IsolatedPlanes::all);
+            let damaged_before: Vec<_> = all.map(|plane| (plane, damaged_store(plane))).collect();
+            let (members, new): (Vec<_>, Vec<_>) =
+                (1..=self.roster.control_planes()).partition(|number| self.has_joined(*number));
+            // Together, because none is ready without a quorum.
+            for number in &members {
+                self.launch(*number).await?;
+            }
+            let started = self.await_majority(&members).await?;
+            let is_complete = started.notes.len() == members.len();
+            notes.extend(started.notes.into_values().next().unwrap_or_default());
+            for (number, failure) in started.failures {
+                self.halt(number).await;
+                let name = self.roster.name(number);
+                let note = format!(
+                    "{failure:#}; the cluster runs without it until `coracle node start {name}`"
+                );
+                notes.push(note.replace('\n', "; "));
+            }
+            for (plane, before) in damaged_before {
+                if damaged_store(plane) != before {
+                    notes.push(format!(
                     "the store of {} was damaged, and is rebuilt from the others; its former files are in {}",
                     plane.name,
                     Entry::DamagedStore.at(&plane.data_dir).display()
                 ));
+                }
             }
-        }
-        // No node can join or turn ready then, and the start has to end so that somebody can make room.
-        let is_read_only = notes.iter().any(|note| note == READ_ONLY);
-        // The store takes one new member at a time, and none while a voter is missing.
-        for number in new {
-            if is_complete && !is_read_only {
-                self.launch(number).await?;
-                self.announced(number).await?;
-            } else {
-                let name = self.roster.name(number);
-                notes.push(format!(
-                    "node {name} cannot join yet; `coracle node start {name}` starts it"
-                ));
+            // No node can join or turn ready then, and the start has to end so that somebody can make room.
+            let is_read_only = notes.iter().any(|note| note == READ_ONLY);
+            // The store takes one new member at a time, and none while a voter is missing.
+            for number in new {
+                if is_complete && !is_read_only {
+                    self.launch(number).await?;
+                    self.announced(number).await?;
+                } else {
+                    let name = self.roster.name(number);
+                    notes.push(format!(
+                        "node {name} cannot join yet; `coracle node start {name}` starts it"
+                    ));
+                }
             }
-        }
-        if !is_read_only && !self.wanted_workers().is_empty() {
-            self.admission()?.await_dns().await;
-        }
-        notes.extend(self.start_workers(is_read_only).await?);
-        Ok(notes)
+            if !is_read_only && !self.wanted_workers().is_empty() {
+                self.admission()?.await_dns().await;
+            }
+            notes.extend(self.start_workers(is_read_only).await?);
+            Ok(notes)
+        })
     }
 
     /// A majority may take as long as its store needs, and the rest as long as any node after that. Fails once no

@@ -10,7 +10,8 @@ use certs::cluster::{AuthorityKind, ClusterAuthority};
 use client::https::Kubeconfig;
 use container_runtime::containers::nest;
 use container_runtime::image::Store;
-use futures::future::{join_all, select_all};
+use futures::FutureExt;
+use futures::future::{LocalBoxFuture, join_all, select_all};
 use jiff::Timestamp;
 use kubelet_lite::checkpoint::blocking;
 use local::data_dir::{self, Entry};
@@ -116,7 +117,7 @@ impl Fleet {
             ));
         }
         let awaited = self.running.keys().filter(|_| waits);
-        let ready = join_all(awaited.map(|number| self.await_ready(*number))).await;
+        let ready = join_all(awaited.map(|number| self.await_ready(*number).boxed_local())).await;
         failures.extend(ready.into_iter().filter_map(Result::err));
         // A cluster that has run needs its API all the more.
         if waits && !failures.is_empty() && !identity::has_run(&self.plan.data_dir) {
@@ -333,7 +334,7 @@ impl Fleet {
     /// Settles the nodes that no start has waited for. Never returns.
     pub(crate) async fn settle_rest(&self) -> Infallible {
         let rest = self.running.iter().filter(|(_, node)| !node.is_settled.load(Ordering::Relaxed));
-        let outcomes = join_all(rest.map(|(number, _)| self.settle(*number))).await;
+        let outcomes = join_all(rest.map(|(number, _)| self.settle(*number).boxed_local())).await;
         for error in outcomes.into_iter().filter_map(Result::err) {
             tracing::warn!("a node lacks its labels: {error:#}");
         }
@@ -365,12 +366,14 @@ impl Fleet {
     }
 
     /// The workers first, while they still reach the API.
-    pub async fn halt_all(&mut self) {
-        let workers = self.running.split_off(&(self.roster.control_planes() + 1));
-        for nodes in [workers, std::mem::take(&mut self.running)] {
-            join_all(nodes.values().map(|node| node.stop())).await;
-            join_all(nodes.keys().map(|number| self.release(*number))).await;
-        }
+    pub fn halt_all(&mut self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            let workers = self.running.split_off(&(self.roster.control_planes() + 1));
+            for nodes in [workers, std::mem::take(&mut self.running)] {
+                join_all(nodes.values().map(|node| node.stop().boxed_local())).await;
+                join_all(nodes.keys().map(|number| self.release(*number).boxed_local())).await;
+            }
+        })
     }
 
     /// Frees what a node held that this process does not run.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use futures::future::LocalBoxFuture;
 use local::nodes::Roster;
 use run_process::endpoint::{self, NodeControl, NodeState};
 use run_process::stop::Node;
@@ -62,29 +63,31 @@ impl FurtherNodes {
     }
 
     /// Starts or adopts the nodes that are not stopped, and returns remarks.
-    pub async fn start(&mut self, is_read_only: bool) -> anyhow::Result<Vec<String>> {
-        if !self.claimed.is_cancelled() {
-            return Ok(Vec::new());
-        }
-        self.is_started = true;
-        self.fleet.show_further_nodes();
-        let members = self.fleet.roster.members();
-        let (count, wanted) = (members.len() + 1, self.fleet.plan.options.nodes as usize);
-        let stopped = members.into_iter().filter(|(_, member)| member.stopped);
-        let stopped = Vec::from_iter(stopped.map(|(number, _)| number));
-        for number in &stopped {
-            // It may have outlived a crash while it was being stopped.
-            self.fleet.release(*number).await;
-        }
-        let mut notes = self.fleet.start_workers(is_read_only).await?;
-        notes.extend((count != wanted || !stopped.is_empty()).then(|| {
-            format!(
-                "the cluster keeps the nodes that it had: {count}, of which {} stopped; \
+    pub fn start(&mut self, is_read_only: bool) -> LocalBoxFuture<'_, anyhow::Result<Vec<String>>> {
+        Box::pin(async move {
+            if !self.claimed.is_cancelled() {
+                return Ok(Vec::new());
+            }
+            self.is_started = true;
+            self.fleet.show_further_nodes();
+            let members = self.fleet.roster.members();
+            let (count, wanted) = (members.len() + 1, self.fleet.plan.options.nodes as usize);
+            let stopped = members.into_iter().filter(|(_, member)| member.stopped);
+            let stopped = Vec::from_iter(stopped.map(|(number, _)| number));
+            for number in &stopped {
+                // It may have outlived a crash while it was being stopped.
+                self.fleet.release(*number).await;
+            }
+            let mut notes = self.fleet.start_workers(is_read_only).await?;
+            notes.extend((count != wanted || !stopped.is_empty()).then(|| {
+                format!(
+                    "the cluster keeps the nodes that it had: {count}, of which {} stopped; \
                  `coracle node` lists, adds, starts and removes them",
-                stopped.len()
-            )
-        }));
-        Ok(notes)
+                    stopped.len()
+                )
+            }));
+            Ok(notes)
+        })
     }
 
     /// Carries out the requests of `coracle node`. Returns only for a failure.
@@ -106,17 +109,19 @@ impl FurtherNodes {
     }
 
     /// The end of the cluster. The roster stays as it is.
-    pub async fn stop(self) {
-        let Self { mut fleet, orders, .. } = self;
-        drop(orders);
-        fleet.halt_all().await;
-        if let Ground::FirstNode(first) = &fleet.ground
-            && let Some(stage) = first.loopback.get()
-        {
-            stage.stop().await;
-        }
-        // Also the nodes of an earlier process that this one has not come to adopt.
-        let data_dir = fleet.plan.data_dir;
-        kubelet_lite::checkpoint::blocking(move || super::sweep(&data_dir)).await;
+    pub fn stop(self) -> LocalBoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Self { mut fleet, orders, .. } = self;
+            drop(orders);
+            fleet.halt_all().await;
+            if let Ground::FirstNode(first) = &fleet.ground
+                && let Some(stage) = first.loopback.get()
+            {
+                stage.stop().await;
+            }
+            // Also the nodes of an earlier process that this one has not come to adopt.
+            let data_dir = fleet.plan.data_dir;
+            kubelet_lite::checkpoint::blocking(move || super::sweep(&data_dir)).await;
+        })
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use futures::future::LocalBoxFuture;
 use kubelet_lite::layout::Layout;
 use kubelet_lite::pod::time::Time;
 use kubelet_lite::runtime::host::mounts::remove_directory;
@@ -23,24 +24,29 @@ const MARK_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Fleet {
     /// Carries out one request at a time. Returns when the last control plane has ended by itself.
-    pub async fn serve(&mut self, orders: &mut mpsc::Receiver<endpoint::Order>) -> anyhow::Error {
-        loop {
-            tokio::select! {
-                Some(order) = orders.recv() => {
-                    let outcome = self.perform(&order.request, &order.stopper).await;
-                    order.answer(outcome);
-                }
-                never = self.settle_rest() => match never {},
-                (number, cause) = self.next_end() => {
-                    self.halt(number).await;
-                    let name = self.roster.name(number);
-                    if self.is_control_plane(number) && self.running.range(..=self.roster.control_planes()).next().is_none() {
-                        return anyhow::anyhow!("node {name}: {cause}");
+    pub fn serve<'a>(
+        &'a mut self,
+        orders: &'a mut mpsc::Receiver<endpoint::Order>,
+    ) -> LocalBoxFuture<'a, anyhow::Error> {
+        Box::pin(async move {
+            loop {
+                tokio::select! {
+                    Some(order) = orders.recv() => {
+                        let outcome = self.perform(&order.request, &order.stopper).await;
+                        order.answer(outcome);
                     }
-                    tracing::error!("node {name} has ended, and `coracle node start {name}` starts it: {cause}");
+                    never = self.settle_rest() => match never {},
+                    (number, cause) = self.next_end() => {
+                        self.halt(number).await;
+                        let name = self.roster.name(number);
+                        if self.is_control_plane(number) && self.running.range(..=self.roster.control_planes()).next().is_none() {
+                            return anyhow::anyhow!("node {name}: {cause}");
+                        }
+                        tracing::error!("node {name} has ended, and `coracle node start {name}` starts it: {cause}");
+                    }
                 }
             }
-        }
+        })
     }
 
     /// Returns the line for the user.

@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::bail;
+use base::task::BoxFuture;
 use client::Connector;
 use kube::Client;
 use kube::api::{Patch, PatchParams, Request};
@@ -49,18 +50,22 @@ impl From<kube::Error> for Failure {
 
 /// Fails at the first refusal. `timeout` is for objects that wait for others, and begins anew whenever one is
 /// applied.
-pub async fn apply(
-    connector: &Connector,
-    all: &[Manifest],
+pub fn apply<'a>(
+    connector: &'a Connector,
+    all: &'a [Manifest],
     timeout: Duration,
-) -> anyhow::Result<()> {
-    let give_up = |manifest: &Manifest, failure| match failure {
-        Failure::Final(reason) => bail!("cannot apply {manifest}: {reason}"),
-        Failure::Passing(reason) => bail!("cannot apply {manifest} within {timeout:?}: {reason}"),
-    };
-    in_rounds(connector, all, timeout, give_up).await?;
-    tracing::info!("applied {} objects", all.len());
-    Ok(())
+) -> BoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(async move {
+        let give_up = |manifest: &Manifest, failure| match failure {
+            Failure::Final(reason) => bail!("cannot apply {manifest}: {reason}"),
+            Failure::Passing(reason) => {
+                bail!("cannot apply {manifest} within {timeout:?}: {reason}")
+            }
+        };
+        in_rounds(connector, all, timeout, give_up).await?;
+        tracing::info!("applied {} objects", all.len());
+        Ok(())
+    })
 }
 
 /// As [`apply`], but goes on after a refusal. Returns the refused objects with the reasons.

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
+use base::task::BoxFuture;
 use kube::Client;
 use kube::api::{GetParams, Request};
 use objects::fields::{flag, items, text};
@@ -16,16 +17,18 @@ pub const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefin
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns when the definition is Established, and discovery has the versions that it serves.
-pub async fn until_served(client: &Client, name: &str) -> anyhow::Result<()> {
-    let served = async {
-        let begun = Instant::now();
-        while !is_served(client, name).await? {
-            base::stall::pause(begun).await;
-        }
-        anyhow::Ok(())
-    };
-    let waited = base::stall::unless_stalled(TIMEOUT, served).await;
-    waited.with_context(|| format!("{name} was not served"))?
+pub fn until_served<'a>(client: &'a Client, name: &'a str) -> BoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(async move {
+        let served = async {
+            let begun = Instant::now();
+            while !is_served(client, name).await? {
+                base::stall::pause(begun).await;
+            }
+            anyhow::Ok(())
+        };
+        let waited = base::stall::unless_stalled(TIMEOUT, served).await;
+        waited.with_context(|| format!("{name} was not served"))?
+    })
 }
 
 async fn is_served(client: &Client, name: &str) -> anyhow::Result<bool> {

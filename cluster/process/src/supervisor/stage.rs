@@ -17,7 +17,7 @@ type Run = BoxFuture<'static, anyhow::Result<()>>;
 type Start = Box<dyn FnMut(CancellationToken) -> Run + Send>;
 
 /// The value with which a part ends.
-pub trait Outcome {
+pub trait Outcome: 'static {
     fn into_result(self) -> anyhow::Result<()>;
 }
 
@@ -27,14 +27,14 @@ impl Outcome for () {
     }
 }
 
-/// Of `run_until_cancelled`.
+/// The outcome of `run_until_cancelled`.
 impl<O: Outcome> Outcome for Option<O> {
     fn into_result(self) -> anyhow::Result<()> {
         self.map_or(Ok(()), O::into_result)
     }
 }
 
-impl<E: Into<anyhow::Error>> Outcome for Result<(), E> {
+impl<E: Into<anyhow::Error> + 'static> Outcome for Result<(), E> {
     fn into_result(self) -> anyhow::Result<()> {
         self.map_err(Into::into)
     }
@@ -99,7 +99,7 @@ impl Stage {
     where
         F: Future<Output: Outcome> + Send + 'static,
     {
-        let mut run = Some(start(self.token()).map(Outcome::into_result).boxed());
+        let mut run = Some(into_run(start(self.token()).boxed()));
         self.spawn(name, Kind::Vital, Box::new(move |_| run.take().expect("it is not restarted")));
     }
 
@@ -123,7 +123,12 @@ where
     W: Clone + Send + 'static,
     F: Future<Output: Outcome> + Send + 'static,
 {
-    Box::new(move |stop| start(with.clone(), stop).map(Outcome::into_result).boxed())
+    Box::new(move |stop| into_run(start(with.clone(), stop).boxed()))
+}
+
+/// Takes a boxed future, so that it is compiled for each type of outcome and not for each part.
+fn into_run<O: Outcome>(work: BoxFuture<'static, O>) -> Run {
+    work.map(O::into_result).boxed()
 }
 
 struct Watched {

@@ -7,31 +7,34 @@ use anyhow::Context;
 use apiserver::{ApiServer, Config};
 use axum::Router;
 use certs::LiveServer;
+use futures::future::LocalBoxFuture;
 use run_process::supervisor::{Stage, Supervisor};
 use settings::api::ApiSettings;
 use tokio::net::TcpListener;
 
 /// `own` has the role's store, addresses and keys, and `settings.access` opened with the role's authorities.
-pub async fn start(
-    settings: &ApiSettings,
-    supervisor: &Supervisor,
+pub fn start<'a>(
+    settings: &'a ApiSettings,
+    supervisor: &'a Supervisor,
     own: Config,
-) -> anyhow::Result<Arc<ApiServer>> {
-    settings.budget.warn_of_excess();
-    settings.version.emulate();
-    let config = Config {
-        rows: ::resources::resource::builtin(),
-        plugins: settings.admission.chosen()?,
-        node_ports: settings.service_node_port_range.clone(),
-        min_request_timeout: Duration::from_secs(settings.min_request_timeout.into()),
-        request_timeout: settings.request_timeout,
-        compaction_interval: settings.etcd_compaction_interval,
-        history: settings.history.over(own.history.clone()),
-        memory_budget: settings.budget.get(),
-        parts: supervisor.health(),
-        ..own
-    };
-    Ok(Arc::new(ApiServer::new(config).await.context("cannot start the API")?))
+) -> LocalBoxFuture<'a, anyhow::Result<Arc<ApiServer>>> {
+    Box::pin(async move {
+        settings.budget.warn_of_excess();
+        settings.version.emulate();
+        let config = Config {
+            rows: ::resources::resource::builtin(),
+            plugins: settings.admission.chosen()?,
+            node_ports: settings.service_node_port_range.clone(),
+            min_request_timeout: Duration::from_secs(settings.min_request_timeout.into()),
+            request_timeout: settings.request_timeout,
+            compaction_interval: settings.etcd_compaction_interval,
+            history: settings.history.over(own.history.clone()),
+            memory_budget: settings.budget.get(),
+            parts: supervisor.health(),
+            ..own
+        };
+        Ok(Arc::new(ApiServer::new(config).await.context("cannot start the API")?))
+    })
 }
 
 /// Ends the process if the server fails, and serves `--insecure-port`.
