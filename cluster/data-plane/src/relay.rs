@@ -11,9 +11,8 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::Response;
 use axum::routing::{get, post};
 use futures::{StreamExt, stream};
-use hyper_util::rt::TokioIo;
-use hyper_util::service::TowerToHyperService;
 use proxy::policy::{Exports, Gate};
+use run_process::control::serve_connection;
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
 
@@ -34,8 +33,7 @@ type Shared = State<Arc<Relay>>;
 type Refusal = (StatusCode, String);
 
 impl Relay {
-    /// Never returns, and closes all connections when it is dropped. Not by `http_server`, whose budget of
-    /// connections other clients can use up.
+    /// Never returns, and closes all connections when it is dropped.
     pub async fn serve(self: Arc<Self>, listener: UnixListener) {
         let log = async |lines: Json<Vec<Line>>| lines.iter().for_each(Line::emit);
         let origin = async |client: Path<SocketAddr>| {
@@ -54,11 +52,7 @@ impl Relay {
                 continue;
             };
             while connections.try_join_next().is_some() {}
-            let (http, service) = (
-                hyper::server::conn::http1::Builder::new(),
-                TowerToHyperService::new(routes.clone()),
-            );
-            connections.spawn(http.serve_connection(TokioIo::new(stream), service));
+            base::task::spawn_in(&mut connections, serve_connection(stream, routes.clone()));
         }
     }
 }

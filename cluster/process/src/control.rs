@@ -11,7 +11,12 @@
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
+use base::task::BoxFuture;
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
 use serde_json::json;
+use tokio::net::UnixStream;
 
 pub const PREFIX: &str = "/coracle/v1";
 
@@ -66,6 +71,16 @@ impl IntoResponse for Refusal {
         let code = StatusCode::from_u16(self.code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (code, Json(status)).into_response()
     }
+}
+
+/// Serves one connection of a socket in the data directory. This bypasses `http_server`, whose budget of connections
+/// other clients can use up.
+pub fn serve_connection(stream: UnixStream, routes: Router) -> BoxFuture<'static, ()> {
+    let service = TowerToHyperService::new(routes);
+    Box::pin(async move {
+        // A failed connection concerns its client alone.
+        let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
+    })
 }
 
 /// Puts routes below [`PREFIX`]. The caller guards them.

@@ -14,6 +14,7 @@ use jiff::Timestamp;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use store::Embedded;
+use tokio::net::UnixListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -24,7 +25,7 @@ use super::messages::{
 };
 use super::{NodeControl, NodeState};
 use crate::built_in::recent::{Excerpt, RECENT};
-use crate::control::{Refusal, mount};
+use crate::control::{Refusal, mount, serve_connection};
 use crate::faults::Faults;
 use crate::host::socket;
 use crate::inside;
@@ -32,7 +33,9 @@ use crate::stop::RealNodes;
 use crate::stop::Stopper;
 use crate::supervisor::Supervisor;
 
-/// For the store, which needs a quorum to tell its alarms.
+/// Pause after a failure to accept, such as a lack of descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
+/// Time for the store, which needs a quorum to tell its alarms.
 const ALARM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The facts that are known only once the cluster has started.
@@ -45,9 +48,9 @@ pub struct Facts {
     pub nodes: Option<NodeControl>,
     pub real: RealNodes,
     pub faults: Faults,
-    /// Of the nodes that have processes of their own.
+    /// The states of the nodes that have processes of their own.
     pub node_states: Option<watch::Receiver<BTreeMap<String, NodeState>>>,
-    /// The name of each isolated one, and the directory with its socket.
+    /// The name of each isolated control plane, and the directory with its socket.
     pub control_planes: Vec<(String, PathBuf)>,
 }
 
@@ -76,7 +79,7 @@ pub struct Endpoint {
     pub routes: Router,
     _file: Option<socket::Bound>,
     facts: watch::Sender<Facts>,
-    task: Option<JoinHandle<std::io::Result<()>>>,
+    task: Option<JoinHandle<()>>,
 }
 
 impl Endpoint {
@@ -94,10 +97,8 @@ impl Endpoint {
         });
         let routes = server.clone().routes();
         let all = mount([routes.clone(), server.stop_routes()]);
-        // Not by `http_server`, whose budget of connections other clients can use up.
-        let serve = |listener| axum::serve(listener, all).into_future();
         let (listener, file) = listener.ok().unzip();
-        let task = listener.map(serve).map(tokio::spawn);
+        let task = listener.map(|listener| base::task::spawn(serve(listener, all)));
         Self { routes, _file: file, facts, task }
     }
 
@@ -109,6 +110,18 @@ impl Endpoint {
 impl Drop for Endpoint {
     fn drop(&mut self) {
         self.task.iter().for_each(JoinHandle::abort);
+    }
+}
+
+/// Connections outlive this task, so that the request for a stop still gets its answer.
+async fn serve(listener: UnixListener, routes: Router) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => {
+                base::task::spawn(serve_connection(stream, routes.clone()));
+            }
+            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+        }
     }
 }
 
