@@ -73,8 +73,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
         run_process::host::rootless::is_root(),
         "routes and interfaces need root: run it with sudo"
     );
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.context("cannot start the async runtime")?.block_on(async {
+    local::wait::runtime()?.block_on(async {
         let (mut signals, stop) = (Signals::install()?, CancellationToken::new());
         let signalled = stop.clone();
         base::task::spawn(async move {

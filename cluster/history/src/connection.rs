@@ -27,7 +27,7 @@ const NOT_SERVED: &str = "this server keeps no history: it is no Coracle, or an 
 pub struct Connection(Way);
 
 enum Way {
-    Own { client: kube::Client, runtime: tokio::runtime::Runtime },
+    Own { client: kube::Client, runtime: local::wait::Runtime },
     Kubectl { files: Vec<PathBuf>, flags: Vec<String> },
 }
 

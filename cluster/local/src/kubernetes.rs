@@ -21,7 +21,7 @@ pub struct Refused {
 
 pub struct Api {
     client: kube::Client,
-    runtime: tokio::runtime::Runtime,
+    runtime: wait::Runtime,
     timeout: Duration,
 }
 

@@ -1,5 +1,6 @@
 //! Waiting for other processes and for asynchronous calls.
 
+use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, ensure};
@@ -48,7 +49,28 @@ fn poll(
     Ok(())
 }
 
-pub fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+/// An async runtime on the calling thread, for a command that is otherwise synchronous.
+pub struct Runtime(tokio::runtime::Runtime);
+
+impl Runtime {
+    pub fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
+        block_on(&self.0, work)
+    }
+}
+
+pub fn runtime() -> anyhow::Result<Runtime> {
     let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    built.context("cannot start the async runtime")
+    built.map(Runtime).context("cannot start the async runtime")
+}
+
+/// Runs `work` to its end. Unlike tokio's method, this does not compile both schedulers' loops for each future.
+pub fn block_on<T>(runtime: &tokio::runtime::Runtime, work: impl Future<Output = T>) -> T {
+    let work: Pin<Box<dyn Future<Output = T>>> = Box::pin(work);
+    let mut result = None;
+    block_on_erased(runtime, pin!(async { result = Some(work.await) }));
+    result.expect("the work has run to its end")
+}
+
+fn block_on_erased(runtime: &tokio::runtime::Runtime, work: Pin<&mut dyn Future<Output = ()>>) {
+    runtime.block_on(work);
 }

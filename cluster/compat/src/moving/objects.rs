@@ -18,7 +18,7 @@ const BOOKKEEPING: [&str; 5] =
 pub struct Objects {
     pub contents: Contents,
     encryption: Option<Encryption>,
-    runtime: tokio::runtime::Runtime,
+    runtime: local::wait::Runtime,
 }
 
 impl Objects {

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use local::wait;
 use serde_json::Value;
 use store::{DeleteRangeRequest, Embedded, KeyRange, PutRequest, RangeRequest, Store};
-use tokio::runtime::Runtime;
 use tracing::dispatcher::{self, DefaultGuard};
 
 use super::trial::{PAGE, unlimited, write_without_kms};
@@ -26,7 +25,7 @@ pub struct Contents {
     pub store_dir: PathBuf,
     /// The backup's EncryptionConfiguration, without plug-ins.
     pub keys_file: Option<PathBuf>,
-    runtime: Runtime,
+    runtime: wait::Runtime,
     /// The copy's log would read as one about the cluster.
     _quiet: DefaultGuard,
 }

@@ -71,7 +71,7 @@ impl StoreCopy {
     fn with_store<T>(
         &self,
         mut config: store::Config,
-        work: impl FnOnce(&Arc<Embedded>, &tokio::runtime::Runtime) -> anyhow::Result<T>,
+        work: impl FnOnce(&Arc<Embedded>, &wait::Runtime) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         config.data_dir = Some(self.copy.path().into());
         // Its warning about a new cluster would read as one about the original.
@@ -87,7 +87,7 @@ impl StoreCopy {
     fn open(
         &self,
         config: store::Config,
-        runtime: &tokio::runtime::Runtime,
+        runtime: &wait::Runtime,
     ) -> anyhow::Result<Arc<Embedded>> {
         let damage = match runtime.block_on(Embedded::open(config.clone())) {
             Err(error) if error.is_damage() => error.without_advice(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use base::memory::{release_if_requested, request_release};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -36,16 +36,18 @@ pub fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Res
     run_on(Builder::new_current_thread(), work)
 }
 
-fn run_on<T>(
-    mut builder: Builder,
-    work: impl Future<Output = anyhow::Result<T>>,
-) -> anyhow::Result<T> {
+fn run_on<T>(builder: Builder, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = start(builder)?;
+    let result = local::wait::block_on(&runtime, work);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    result
+}
+
+fn start(mut builder: Builder) -> anyhow::Result<Runtime> {
     builder.on_thread_park(release_if_requested);
     let runtime = builder.enable_all().build().context("cannot start the async runtime")?;
     runtime.spawn(request_releases());
-    let result = runtime.block_on(work);
-    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-    result
+    Ok(runtime)
 }
 
 async fn request_releases() {

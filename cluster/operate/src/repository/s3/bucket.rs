@@ -49,7 +49,7 @@ pub struct Bucket {
     region: String,
     credentials: Credentials,
     connections: Client,
-    runtime: tokio::runtime::Runtime,
+    runtime: local::wait::Runtime,
 }
 
 impl Bucket {
