@@ -22,4 +22,6 @@ pub mod local_registry;
 #[cfg(feature = "node")]
 pub mod node;
 #[cfg(feature = "node")]
+pub mod traces;
+#[cfg(feature = "node")]
 pub mod up;

@@ -9,7 +9,7 @@ use local::exit::Usage;
 use local::output::OutputFlag;
 use run::checkup::finding::{Finding, Status};
 use run::checkup::{clock, containers, disk, firewall, kernel, ports, proxies, routes};
-use run::node::pod_network::PodNetwork;
+use run::traces::PodNetwork;
 use serde_json::json;
 
 use super::cluster;

@@ -7,7 +7,7 @@ use run_process::host::rootless::{self, Abilities};
 
 use super::finding::{Finding, Status};
 use super::{clock, containers, disk, kernel, proxies, routes};
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// Interval at which the host's routes are read again: a VPN connects at any time.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(30);

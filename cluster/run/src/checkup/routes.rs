@@ -8,7 +8,7 @@ use network::cidr::{self, overlaps};
 use settings::cluster::kept_ranges::service_range_of;
 
 use super::finding::Finding;
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 const CHECK: &str = "routes";
 

@@ -9,11 +9,11 @@ use run_process::host::runtime::block_on;
 use run_process::stop::{Grace, GraceFlags};
 
 use super::pods::halt_pods;
-use super::record::{self, Entry};
 use super::removal::{Removal, remove_cluster, remove_temporary, remove_traces, tags_of};
 use super::rootless;
 use super::survey::{Cluster, survey};
 use super::verdict::Verdict;
+use crate::traces::record::{self, Entry};
 
 /// Flags of `coracle clean`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]

@@ -5,7 +5,6 @@ mod command;
 pub mod eraser;
 mod pods;
 mod reaper;
-mod record;
 mod removal;
 mod rootless;
 mod survey;
@@ -14,10 +13,6 @@ mod verdict;
 pub use self::command::{Arguments, run};
 pub use self::pods::stop_pods;
 pub use self::reaper::{COMMAND as REAPER, Reaper, run as run_reaper};
-pub use self::record::{
-    Record, exists as has_record, hold as hold_record, is_held as is_record_held,
-    network_namespace, pid_namespace, read as read_record, remove as remove_record,
-};
 pub use self::removal::{forget, remove_dead, remove_temporary};
 pub use self::rootless::{find as find_rootless, remove_dead as remove_dead_rootless};
 pub use self::survey::survey;

@@ -13,7 +13,7 @@ use local::files;
 use network::Names;
 use run_process::stop::{Grace, Node, Stopper};
 
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// Adopts the pods of a runtime, stops them, and removes them with their network.
 pub async fn stop_pods(

@@ -13,10 +13,10 @@ use run_process::host::sudo_user::KubeconfigCopy;
 use run_process::stop::Grace;
 
 use super::pods::stop_pods;
-use super::record;
 use super::survey::Cluster;
 use super::verdict::Verdict;
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
+use crate::traces::record;
 
 /// Result of an attempt to remove a cluster's traces.
 pub struct Removal {
@@ -97,7 +97,7 @@ async fn remove_pods(
         {
             tracing::warn!(%error, "rules of the cluster may stay on this host");
         }
-        crate::node::logs::release(names.tag(), runtime_dir);
+        crate::traces::logs::release(names.tag(), runtime_dir);
         record::remove(names.tag());
         return Ok(Removal { removed: found, result: Ok(()) });
     }
@@ -113,7 +113,7 @@ async fn remove_pods(
         tracing::warn!(%error, "pods are killed, because they cannot be stopped in order");
     }
     let result = leftovers::remove(names, runtime_dir).await;
-    crate::node::logs::release(names.tag(), runtime_dir);
+    crate::traces::logs::release(names.tag(), runtime_dir);
     let left = leftovers::find(names, runtime_dir).await?;
     let removed = found.into_iter().filter(|leftover| !left.contains(leftover)).collect();
     let result = match left.first() {
@@ -175,7 +175,7 @@ fn remove_data(data_dir: &Path) -> anyhow::Result<()> {
 
 /// Removes the entries of a cluster that has ended from the host's logs, and its record if it has left nothing.
 pub async fn forget(names: &Names, runtime_dir: &Path) {
-    crate::node::logs::release(names.tag(), Some(runtime_dir));
+    crate::traces::logs::release(names.tag(), Some(runtime_dir));
     let left = leftovers::find(names, Some(runtime_dir)).await;
     if left.is_ok_and(|left| left.is_empty()) {
         record::remove(names.tag());

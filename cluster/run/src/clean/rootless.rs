@@ -32,9 +32,8 @@ pub fn find() -> Vec<Rootless> {
         }
     }
     let judged = clusters.into_iter().map(|((users, runtime_dir), shims)| {
-        let has_data = shims
-            .iter()
-            .any(|shim| crate::node::pod_network::has_pod_network(&shim.view_of(&runtime_dir)));
+        let has_data =
+            shims.iter().any(|shim| crate::traces::has_pod_network(&shim.view_of(&runtime_dir)));
         let facts = Facts {
             process: if is_running(users) { Process::Running } else { Process::Gone },
             data: if has_data { Data::Present } else { Data::Gone },

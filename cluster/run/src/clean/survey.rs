@@ -14,9 +14,9 @@ use container_runtime::containers::leftovers::{self, Shim};
 use local::data_dir::DataDirLock;
 use network::Names;
 
-use super::record::{self, Entry, Record};
 use super::verdict::{Data, Facts, Process, Verdict, verdict};
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
+use crate::traces::record::{self, Entry, Record};
 
 /// Inode of the kernel's first PID namespace, from which all processes are visible.
 const FIRST_PID_NAMESPACE: u64 = 0xEFFF_FFFC;

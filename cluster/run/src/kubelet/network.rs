@@ -16,7 +16,7 @@ use settings::node::network::AssignedRanges;
 use tokio::time::timeout;
 
 use crate::node::dns_service;
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// Time for the controller manager to assign a range. One that assigns none must not keep the node out.
 const RANGE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -39,9 +39,9 @@ use crate::node::overlay::Overlay;
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, check_runtime, containers_node, runtime_kind,
 };
-use crate::node::pod_network::PodNetwork;
 use crate::node::ports::Exposure;
 use crate::node::service_proxy::ProxyPorts;
+use crate::traces::PodNetwork;
 
 /// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
@@ -192,7 +192,7 @@ impl Node<'_> {
             (config.pod_logs, config.mounts) = (shared.logs.clone(), shared.mounts.clone());
         } else if runs_containers {
             let (place, note) =
-                crate::node::logs::open(logs, &self.options.root_dir.join("runtime"))?;
+                crate::traces::logs::open(logs, &self.options.root_dir.join("runtime"))?;
             config.pod_logs = place;
             note.iter().for_each(|note| tracing::warn!("{note}"));
         } else {

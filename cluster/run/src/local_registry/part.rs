@@ -22,7 +22,7 @@ use settings::cluster::registry::LocalRegistryOptions;
 use tokio_util::sync::CancellationToken;
 
 use super::hosting;
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// A connection also holds the file that it reads or writes.
 const LIMITS: Limits =

@@ -7,7 +7,7 @@ use base::file::{PUBLIC, Survives};
 use serde_json::json;
 use settings::node::network::plug_in_configuration;
 
-use super::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// The last by name, as a runtime takes the first.
 pub const FILE: &str = "99-coracle.conflist";

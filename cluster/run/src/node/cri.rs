@@ -9,7 +9,8 @@ use settings::node::network::{AssignedRanges, NetworkOptions};
 use settings::node::runtime::{CONTAINERD, RuntimeOptions};
 
 use super::plan::NodePlan;
-use super::pod_network::{self, PodNetwork};
+use super::pod_network;
+use crate::traces::PodNetwork;
 
 /// Upstream's directory, and Debian's.
 const CNI_PLUGINS: [&str; 2] = ["/opt/cni/bin", "/usr/lib/cni"];

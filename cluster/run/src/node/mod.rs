@@ -1,12 +1,10 @@
 //! The pieces of a node that `up` shares with a kubelet that runs alone: runtime, pod network and Services.
 
 pub mod cni_watch;
-mod copied;
 mod cri;
 pub mod dns_service;
 pub mod exposure;
 pub mod ignored;
-pub mod logs;
 mod moved_pods;
 pub mod overlay;
 pub mod plan;

@@ -6,7 +6,7 @@ use anyhow::Context;
 use container_runtime::containers::leftovers::Shim;
 use run_process::stop::Grace;
 
-use super::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// Stops pods that were started under another path, so that the kubelet starts them again: their shims
 /// could neither start containers nor record exits. The bridge goes with them.

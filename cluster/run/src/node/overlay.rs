@@ -11,7 +11,7 @@ use run_process::host::watch::{HostWatch, rerun};
 use settings::node::network::NetworkOptions;
 use tokio_util::sync::CancellationToken;
 
-use super::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// The built-in network between hosts, on one node.
 #[derive(Clone)]

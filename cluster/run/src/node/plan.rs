@@ -18,8 +18,9 @@ use run_process::host::watch::HostWatch;
 use settings::node::network::{AssignedRanges, NetworkOptions};
 use settings::node::runtime::RuntimeOptions;
 
-use super::pod_network::{self, PodNetwork};
+use super::pod_network;
 use crate::checkup;
+use crate::traces::PodNetwork;
 
 /// Address range of simulated pods. It is never routed, so any private range works.
 pub const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
@@ -114,7 +115,7 @@ fn choose(
 
 /// True if the node of this runtime directory has run containers.
 pub fn has_run_pods(runtime_dir: &Path) -> bool {
-    pod_network::has_pod_network(runtime_dir) || runtime_dir.join("sandboxes").exists()
+    crate::traces::has_pod_network(runtime_dir) || runtime_dir.join("sandboxes").exists()
 }
 
 /// A node that runs real containers, with images and sandboxes in `runtime_dir`.

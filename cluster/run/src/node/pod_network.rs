@@ -5,8 +5,7 @@
 //! created at the start, not with the first pod, and choosing a range and creating the bridge happen under
 //! a lock shared by all clusters of the host.
 
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
 use controller_manager::PodRanges;
@@ -15,32 +14,10 @@ use network::cidr::{clashes, overlaps};
 use network::{Names, forwarding, ipv6, node_netns};
 use run_process::host::lock::HostLock;
 use run_process::stop::Grace;
-use serde::{Deserialize, Serialize};
 use settings::node::network::{AssignedRanges, NetworkOptions};
 
-use super::copied;
 use crate::clean;
-
-pub const FILE: &str = "network.json";
-
-/// Chosen at the first start and persisted, so that pods that survive a crash keep their addresses.
-#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
-pub struct PodNetwork {
-    /// Part of the names of this cluster's interfaces and cgroups.
-    pub cluster_id: String,
-    pub cluster_cidr: Ipv4Net,
-    pub pod_cidr: Ipv4Net,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ipv6: Option<ipv6::Ranges>,
-    /// The runtime directory that has the file.
-    #[serde(skip)]
-    pub directory: PathBuf,
-}
-
-/// True if this runtime directory has a pod network already, which it then keeps.
-pub fn has_pod_network(runtime_dir: &Path) -> bool {
-    runtime_dir.join(FILE).exists()
-}
+use crate::traces::{PodNetwork, copied, record};
 
 impl PodNetwork {
     /// Returns the network of a data directory, with its bridge up.
@@ -98,15 +75,15 @@ impl PodNetwork {
         if kept.is_none() {
             chosen.write(runtime_dir)?;
         }
-        let record = clean::Record {
+        let record = record::Record {
             runtime_dir: runtime_dir.to_owned(),
             inode: copied::inode(runtime_dir),
             pid: std::process::id(),
-            network_namespace: clean::network_namespace(),
-            pid_namespace: clean::pid_namespace(),
+            network_namespace: record::network_namespace(),
+            pid_namespace: record::pid_namespace(),
             temporary: runtime_dir.parent().is_some_and(local::data_dir::is_temporary),
         };
-        clean::hold_record(chosen.names().tag(), &record).await?;
+        record::hold(chosen.names().tag(), &record).await?;
         if let Some(kept) = kept.filter(|kept| *kept != chosen) {
             chosen.replace(&kept, runtime_dir).await?;
         }
@@ -140,51 +117,6 @@ impl PodNetwork {
         Ok(chosen)
     }
 
-    /// The network of a runtime directory, if it has one of its own. A copy has none until it runs containers.
-    pub fn read(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
-        Ok(Self::read_file(runtime_dir)?.filter(|network| copied::owner(network).is_none()))
-    }
-
-    /// The content of a runtime directory's file, whose tag may be another directory's.
-    pub fn read_file(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
-        let path = runtime_dir.join(FILE);
-        let placed = |read| Some(Self { directory: runtime_dir.to_owned(), ..read });
-        match std::fs::read(&path) {
-            Ok(text) => serde_json::from_slice(&text).map(placed).with_context(|| {
-                format!(
-                    "{} is damaged; remove it, and a new address range is chosen",
-                    path.display()
-                )
-            }),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
-        }
-    }
-
-    /// True if a start with this runtime directory may continue with the network of `names`.
-    pub fn is_in(runtime_dir: &Path, names: &Names) -> bool {
-        match Self::read_file(runtime_dir) {
-            Ok(network) => network.is_some_and(|network| network.names() == *names),
-            // Damaged or unreadable: its owner decides.
-            Err(_) => true,
-        }
-    }
-
-    pub fn ranges(&self) -> PodRanges {
-        let ipv6 = self.ipv6.map(|ranges| ranges.cluster);
-        PodRanges { ipv4: self.cluster_cidr, ipv6, node_prefix_len: self.pod_cidr.prefix_len() }
-    }
-
-    /// This node's ranges, separated by a comma.
-    pub fn pod_cidrs(&self) -> String {
-        let ipv4 = self.pod_cidr;
-        self.ipv6.map_or(ipv4.to_string(), |ipv6| format!("{ipv4},{}", ipv6.node))
-    }
-
-    pub fn names(&self) -> Names {
-        Names::of(&self.cluster_id)
-    }
-
     /// The host's routes, without those that overlap this range while its bridge still exists.
     async fn foreign_routes(&self) -> anyhow::Result<Vec<Ipv4Net>> {
         let mut routes = routes().await?;
@@ -214,18 +146,12 @@ impl PodNetwork {
         }
         self.write(runtime_dir)
     }
-
-    fn write(&self, runtime_dir: &Path) -> anyhow::Result<()> {
-        let (path, text) = (runtime_dir.join(FILE), serde_json::to_vec_pretty(self)?);
-        let data_dir = base::file::parent(runtime_dir);
-        local::reserve::spend_on(data_dir, || Ok(certs::write_public(&path, &text)?))
-    }
 }
 
 fn new_id(inherited: Option<&PodNetwork>) -> String {
     loop {
         let id = format!("{:04x}", rand::random::<u16>());
-        if !clean::has_record(&id) && inherited.is_none_or(|network| network.cluster_id != id) {
+        if !record::exists(&id) && inherited.is_none_or(|network| network.cluster_id != id) {
             return id;
         }
     }
@@ -243,7 +169,7 @@ pub async fn release(names: &Names) {
         }
         // The record is how `coracle clean` finds what stays.
         match network::cleanup(names).await {
-            Ok(()) => clean::remove_record(names.tag()),
+            Ok(()) => record::remove(names.tag()),
             Err(error) => {
                 tracing::warn!(%error, "the pods' bridge stays; `coracle clean` removes it")
             }
@@ -370,7 +296,7 @@ mod tests {
                 cluster_cidr,
                 pod_cidr,
                 ipv6: None,
-                directory: PathBuf::new(),
+                directory: Default::default(),
             });
             let chosen = Choice(&ranges).choose(kept.as_ref(), net(route).as_slice());
             let chosen =

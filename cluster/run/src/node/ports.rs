@@ -20,7 +20,7 @@ use settings::node::metrics::MetricsOptions;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// Probes and scrapers are few, and none is worth waiting for.
 pub const LIMITS: Limits = Limits {

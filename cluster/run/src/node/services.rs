@@ -12,8 +12,8 @@ use settings::cluster::kept_ranges::SERVICE_CIDR;
 use settings::node::proxy_arguments::ProxyArguments;
 use tokio_util::sync::CancellationToken;
 
-use super::pod_network::PodNetwork;
 use crate::node::service_proxy::ProxyPorts;
+use crate::traces::PodNetwork;
 
 #[derive(Clone)]
 pub struct Ways {

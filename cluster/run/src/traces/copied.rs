@@ -18,7 +18,7 @@ use run_process::host::socket;
 use settings::node::network::AssignedRanges;
 
 use super::pod_network::PodNetwork;
-use crate::clean;
+use super::record;
 
 /// The owner of a tag that a directory has only by being a copy.
 pub(super) enum Owner {
@@ -33,21 +33,21 @@ pub(super) fn owner(network: &PodNetwork) -> Option<Owner> {
     original(network).map(Owner::Directory).or_else(|| foreign_process(network).map(Owner::Process))
 }
 
-pub(super) fn inode(directory: &Path) -> Option<(u64, u64)> {
+pub fn inode(directory: &Path) -> Option<(u64, u64)> {
     directory.metadata().ok().map(|found| (found.dev(), found.ino()))
 }
 
 /// A process that uses the tag of `network` from another directory, whatever that is called by now.
 fn foreign_process(network: &PodNetwork) -> Option<u32> {
     let names = network.names();
-    let Some(record) = clean::read_record(names.tag()) else {
+    let Some(record) = record::read(names.tag()) else {
         return foreign_shim(&network.directory);
     };
     let is_foreign = match record.inode {
         Some(theirs) => inode(&network.directory) != Some(theirs),
         None => foreign_shim(&network.directory).is_some(),
     };
-    (is_foreign && clean::is_record_held(names.tag())).then_some(record.pid)
+    (is_foreign && record::is_held(names.tag())).then_some(record.pid)
 }
 
 /// A running shim whose sandbox was copied to `runtime_dir`. A socket answers after a rename, but its copy does not.
@@ -72,7 +72,7 @@ fn foreign_shim(runtime_dir: &Path) -> Option<u32> {
 fn original(network: &PodNetwork) -> Option<PathBuf> {
     let names = network.names();
     let is_other = |other: &PathBuf| !files::is_same(other, &network.directory);
-    if let Some(record) = clean::read_record(names.tag()) {
+    if let Some(record) = record::read(names.tag()) {
         return Some(record.runtime_dir)
             .filter(|last| is_other(last) && PodNetwork::is_in(last, &names));
     }
@@ -88,10 +88,7 @@ fn original(network: &PodNetwork) -> Option<PathBuf> {
 }
 
 /// Deletes what was copied of the original's running pods. False if `network` is the directory's own. Blocks.
-pub(super) fn discard_pods(
-    network: &PodNetwork,
-    assigned: &AssignedRanges,
-) -> anyhow::Result<bool> {
+pub fn discard_pods(network: &PodNetwork, assigned: &AssignedRanges) -> anyhow::Result<bool> {
     let (original, place) = match owner(network) {
         None => return Ok(false),
         Some(Owner::Directory(directory)) => {

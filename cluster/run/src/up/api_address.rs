@@ -8,7 +8,7 @@ use run_process::supervisor::Stage;
 
 use super::announce;
 use super::control_plane::ControlPlane;
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 pub fn follow(stage: &Stage, cluster: &ControlPlane, runtime_dir: &Path, events: EventRecorder) {
     let (mut host, mut current) = (cluster.host.clone(), cluster.node_address);

@@ -6,7 +6,8 @@ use run_isolated::{FirstNetwork, FurtherNodes};
 
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
-use crate::node::pod_network::{self, PodNetwork};
+use crate::node::pod_network;
+use crate::traces::PodNetwork;
 
 /// Completes and writes the roster for `--nodes wanted`. On failure the first node's network is released.
 pub async fn settle(

@@ -30,7 +30,7 @@ use super::tls::Tls;
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
 };
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
                          containers` runs real ones, on several nodes too";
@@ -157,7 +157,7 @@ impl Nodes {
         }
         let (logs, logs_note) = if self.are_real {
             crate::node::services::close_pods(cluster.admin(), &data_dir.runtime()).await;
-            crate::node::logs::open(&options.containers.logs, &data_dir.runtime())?
+            crate::traces::logs::open(&options.containers.logs, &data_dir.runtime())?
         } else {
             options.containers.logs.warn_if_named();
             Default::default()

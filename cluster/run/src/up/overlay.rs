@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::control_plane::ControlPlane;
 use crate::node::overlay::Overlay;
 use crate::node::plan::NodePlan;
-use crate::node::pod_network::PodNetwork;
+use crate::traces::PodNetwork;
 
 /// Lets the controller manager assign ranges once the cluster's own nodes have registered theirs, and
 /// brings up the network between hosts when another node asks for it.

@@ -14,7 +14,7 @@ use anyhow::{Context, ensure};
 use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
-use run::node::pod_network::PodNetwork;
+use run::traces::PodNetwork;
 use run::up::cluster_store::ClusterStore;
 use run::up::control_plane::ControlPlane;
 use run::up::directory::DataDir;
@@ -254,7 +254,7 @@ impl Role for Server<'_> {
         let other = records.iter().find(|record| record.name != self.name());
         let Some(known) = other.or(records.first().filter(|_| self.state.has_joined)) else {
             if options.runtime != RuntimeKind::None
-                && !run::node::pod_network::has_pod_network(&self.data_dir.runtime())
+                && !run::traces::has_pod_network(&self.data_dir.runtime())
             {
                 let ranges = options.parts.controllers.pod_ranges();
                 options.host.ranges =

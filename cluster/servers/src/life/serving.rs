@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use anyhow::Context;
-use run::node::pod_network::PodNetwork;
+use run::traces::PodNetwork;
 use run::up::control_plane::ControlPlane;
 use run::up::nodes::Nodes;
 use run::up::space::now_or_later;

@@ -217,7 +217,7 @@ fn networking(
     let annotated = [CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION]
         .map(|key| entry(node, "metadata.annotations", key));
     let annotated = annotated[0].map(|_| Vec::from_iter(annotated.into_iter().flatten()).join(","));
-    let kept = run::node::pod_network::PodNetwork::read_file(&data_dir::runtime_path(data_dir))?
+    let kept = run::traces::PodNetwork::read_file(&data_dir::runtime_path(data_dir))?
         .map(|network| network.cluster_cidr.to_string());
     let pods = record.values.get("cluster-cidr").map(str::to_owned).or(annotated).or(kept);
     Ok(json!({
