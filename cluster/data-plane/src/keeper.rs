@@ -29,7 +29,7 @@ pub const PART: &str = "data-plane";
 pub struct Keeper {
     pub runtime_dir: PathBuf,
     pub orders: Orders,
-    /// Those of Ingresses. They stay open here, so that clients wait while a data plane that has died is replaced.
+    /// The listeners of Ingresses. They stay open here, so that clients wait while a data plane that has died is replaced.
     pub listeners: Sockets,
     pub relay: Arc<Relay>,
     pub is_due: Option<CancellationToken>,

@@ -29,13 +29,20 @@ pub const PAUSE: Duration = Duration::from_millis(200);
 /// Time for the node's process to tell a client's origin, which may include its start.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The path of the node's socket.
+/// The way from a data plane to the node's process.
 #[derive(Clone)]
-pub struct Link(Arc<Path>);
+pub struct Link {
+    socket: Arc<Path>,
+    /// Its lock tells whether that process runs.
+    data_dir: Arc<Path>,
+}
 
 impl Link {
     pub fn new(runtime_dir: &Path) -> Self {
-        Self(local::data_plane::node_socket(runtime_dir).into())
+        Self {
+            socket: local::data_plane::node_socket(runtime_dir).into(),
+            data_dir: base::file::parent(runtime_dir).into(),
+        }
     }
 
     /// Its requests wait for the node's process, so that a cache has no back-off to sit out when that returns.
@@ -51,7 +58,7 @@ impl Link {
 
     async fn connect(&self) -> UnixStream {
         loop {
-            match socket::connect(&self.0).await {
+            match socket::connect(&self.socket).await {
                 Ok(stream) => return stream,
                 Err(_) => sleep(PAUSE).await,
             }
@@ -91,10 +98,9 @@ impl Link {
         if client.ip().is_loopback() || UdpSocket::bind((client.ip(), 0)).is_err_and(is_foreign) {
             return Some(client);
         }
-        let data_dir = base::file::parent(base::file::parent(&self.0));
         let asking = async {
             loop {
-                match socket::connect(&self.0).await {
+                match socket::connect(&self.socket).await {
                     Ok(stream) => {
                         if let Some(address) = ask_origin(stream, client).await {
                             return SocketAddr::new(address, client.port());
@@ -102,7 +108,9 @@ impl Link {
                     }
                     // A process that starts relays connections before it has the socket.
                     Err(error) => {
-                        if socket::is_gone(&error) && local::data_dir::holder(data_dir).is_none() {
+                        if socket::is_gone(&error)
+                            && local::data_dir::holder(&self.data_dir).is_none()
+                        {
                             return client;
                         }
                     }

@@ -126,7 +126,7 @@ pub fn of_stopped_nodes() -> BTreeSet<PathBuf> {
     data_dirs.filter(|one| local::data_dir::holder(one).is_none()).collect()
 }
 
-/// Those in the command lines of all data planes that this process sees.
+/// The directories in the command lines of all data planes that this process sees.
 fn runtime_directories() -> BTreeSet<PathBuf> {
     let start = format!("coracle\0{COMMAND}\0");
     let directory = |process: std::fs::DirEntry| {

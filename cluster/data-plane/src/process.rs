@@ -159,7 +159,7 @@ impl Plane {
 
     fn start_dns(&self, orders: &DnsOrders, inherited: Sockets) {
         let (state, handover) = (self.state.clone(), self.handover.beside());
-        // Those that the Corefile no longer has close then.
+        // The sockets that the Corefile no longer has close then.
         self.once_serving(&handover, move |_| drop(inherited));
         let config = dns::addon::Config {
             reader: self.link.client(User::Dns),

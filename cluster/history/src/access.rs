@@ -30,7 +30,7 @@ pub struct Access {
 
 pub struct Opened {
     pub connection: Connection,
-    /// That of `--namespace`, or else the context's.
+    /// The value of `--namespace`, or else the context's.
     pub namespace: String,
 }
 

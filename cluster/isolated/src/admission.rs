@@ -26,7 +26,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(150);
 const DNS_TIMEOUT: Duration = Duration::from_secs(20);
 /// The controller that publishes the CA may be switched off.
 const AUTHORITY_TIMEOUT: Duration = Duration::from_secs(20);
-/// Of a file with a certificate, its chain and its key.
+/// The largest size of a file with a certificate, its chain and its key.
 const MAX_CERTIFICATE_BYTES: u64 = 64 << 10;
 
 pub struct Admission {

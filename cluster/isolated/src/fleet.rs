@@ -45,7 +45,7 @@ pub struct Fleet {
     pub(crate) running: BTreeMap<u32, Running>,
     /// The control planes that can answer.
     pub serving: watch::Sender<Vec<IpAddr>>,
-    /// Of all nodes, by their names.
+    /// The states of all nodes, by their names.
     pub states: watch::Sender<BTreeMap<String, NodeState>>,
 }
 

@@ -143,7 +143,11 @@ impl IsolatedPlanes {
         let mut lines = Vec::new();
         for ControlPlane { name, data_dir } in &self.others {
             if data_dir.exists() {
-                let aside = data_dir.with_extension(format!("replaced-{}", crate::output::stamp()));
+                let aside = data_dir.with_extension(format!(
+                    "{}{}",
+                    crate::data_dir::REPLACED,
+                    crate::output::stamp()
+                ));
                 file::rename(data_dir, &aside, Survives::PowerLoss)
                     .with_context(cannot("move", data_dir))?;
                 lines.push(format!("the former store of {name} is in {}", aside.display()));

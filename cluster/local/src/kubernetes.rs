@@ -19,6 +19,11 @@ pub struct Refused {
     pub message: String,
 }
 
+/// True if the API has answered with 404.
+pub fn is_not_found(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refused>().is_some_and(|refused| refused.code == 404)
+}
+
 pub struct Api {
     client: kube::Client,
     runtime: wait::Runtime,

@@ -64,7 +64,7 @@ pub fn list(cluster: &LocalCluster) -> anyhow::Result<Vec<LocalNode>> {
 pub struct Roster {
     /// The last value of `--nodes` above 1. A start with the same value brings no removed node back.
     pub declared: u32,
-    /// Those beside the machine's own, by their numbers.
+    /// The nodes beside the machine's own, by their numbers.
     #[serde(rename = "neighbours")]
     pub further: Vec<FurtherNode>,
     /// All nodes, in place of the machine's own and the further ones.
@@ -126,7 +126,7 @@ impl Roster {
         self.members().iter().any(|(number, member)| member.stopped && self.name(*number) == name)
     }
 
-    /// Those of the further nodes.
+    /// The names of the further nodes.
     pub fn names(&self) -> Vec<String> {
         self.further.iter().map(|node| node.name.clone()).collect()
     }

@@ -34,7 +34,7 @@ pub fn is_shutting_down() -> bool {
 pub enum Manager {
     #[default]
     System,
-    /// That of this process's user.
+    /// The service manager of this process's user.
     User,
 }
 

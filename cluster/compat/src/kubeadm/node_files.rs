@@ -21,7 +21,7 @@ const MARK: &str = "# Written by Coracle's `init` or `join`; `reset` removes it.
 const DIRECTORY: &str = "/var/lib/kubelet";
 const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
-/// Those of Debian's and Red Hat's packages.
+/// The files with the kubelet's extra flags in Debian's and Red Hat's packages.
 const EXTRA_FLAGS: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 
 fn in_units(name: &str) -> PathBuf {

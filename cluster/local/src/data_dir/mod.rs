@@ -23,6 +23,8 @@ pub const FORMAT: &str = Entry::Format.name();
 pub const LOCK: &str = Entry::Lock.name();
 pub const STORE: &str = Entry::Store.name();
 pub const VOLUMES: &str = Entry::Volumes.name();
+/// The start of the name of a directory with data that was set aside. A time stamp follows.
+pub const REPLACED: &str = "replaced-";
 pub const IMAGES: &str = "runtime/images";
 pub const KUBECONFIG: &str = Entry::Kubeconfig.name();
 pub const AGENT_KUBECONFIG: &str = Entry::AgentKubeconfig.name();

@@ -65,7 +65,7 @@ fn remove_originals_links(path: &Path) -> anyhow::Result<()> {
 /// a later pod has taken it.
 fn keep_data_in_use(path: &Path) -> anyhow::Result<()> {
     let directory = Entry::Volumes.at(path);
-    let replaced = directory.join(format!("replaced-{}", output::stamp()));
+    let replaced = directory.join(format!("{}{}", super::REPLACED, output::stamp()));
     let in_use = pod_links(path).iter().filter_map(|link| link.canonicalize().ok()).collect_set();
     for data in &in_use {
         let Some(name) = data.file_name() else { continue };

@@ -37,7 +37,7 @@ fn all_listed() -> Vec<PathBuf> {
 
 /// The first file of `$KUBECONFIG`, or `~/.kube/config`.
 pub fn default_path() -> anyhow::Result<PathBuf> {
-    // That of a data directory is written anew at each start of its cluster.
+    // The kubeconfig of a data directory is written anew at each start of its cluster.
     let first = listed().filter(|path| !local::data_dir::exists(files::parent(path)));
     let path = first.or_else(|| Some(std::env::home_dir()?.join(".kube/config")));
     path.context("there is no home directory; name the file with --kubeconfig")

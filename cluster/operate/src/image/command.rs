@@ -167,7 +167,7 @@ fn choose_to_fill(choice: &ClusterChoice) -> anyhow::Result<PathBuf> {
     if let runtime @ (RuntimeKind::Hollow | RuntimeKind::None) = record.runtime() {
         eprintln!("note: the cluster runs with --runtime {runtime}, so its pods use no images");
     }
-    // That of a kubelet alone has no mark, but sandboxes.
+    // The directory of a kubelet alone has no mark, but sandboxes.
     if !cluster.exists() && !runtime_path(&cluster.data_dir).join("sandboxes").exists() {
         eprintln!(
             "note: no cluster has started in {} yet; the first one will have the images",

@@ -178,7 +178,7 @@ impl Bundle {
         Ok(())
     }
 
-    /// Those of isolated nodes but the first.
+    /// Adds the logs of all isolated nodes but the first.
     fn node_logs(&mut self, cluster: &LocalCluster) -> anyhow::Result<()> {
         let nodes = local::nodes::list(cluster)?.into_iter();
         let mut outcome = Ok(());

@@ -22,7 +22,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Disk {
-    /// Of the data directory's file system.
+    /// The size of the data directory's file system.
     pub total_bytes: Option<u64>,
     pub free_bytes: Option<u64>,
     /// The largest first.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use local::kubernetes::{Refused, elements, text};
+use local::kubernetes::{elements, is_not_found, text};
 use serde_json::Value;
 
 use super::objects::since;
@@ -18,11 +18,7 @@ pub fn path(kind: &str) -> String {
 }
 
 pub fn unless_undefined(error: anyhow::Error) -> anyhow::Result<()> {
-    if error.downcast_ref::<Refused>().is_some_and(|it| it.code == 404) {
-        Ok(())
-    } else {
-        Err(error)
-    }
+    if is_not_found(&error) { Ok(()) } else { Err(error) }
 }
 
 /// The reason and the message of the first condition that has been bad for a while. Those of listeners come first,

@@ -113,7 +113,7 @@ fn parts(report: &Report) -> Vec<String> {
     names.collect::<Vec<_>>().chunks(PARTS_PER_LINE).map(|names| names.join(", ")).collect()
 }
 
-/// Those that are not ready come first.
+/// Nodes that are not ready come first.
 fn nodes(nodes: &[NodeRow]) -> Vec<String> {
     let mut nodes: Vec<&NodeRow> = nodes.iter().collect();
     nodes.order_by_key(|node| node.ready);

@@ -302,7 +302,7 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
             Relocation { from: manifest, node, data_dir: path, further_nodes, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;
     }
-    // That of a cluster with --memory is empty, which would pass for a first start that has failed.
+    // The identity of a cluster with --memory is empty, which would pass for a first start that has failed.
     if data_dir::identity(&unpacked.data).is_none() {
         files::remove(&data_dir::Entry::Identity.at(&unpacked.data))?;
     }

@@ -9,11 +9,10 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use base::order::{CollectOrdered, Order};
-use local::data_dir::{self, Entry, FORMAT};
+use local::data_dir::{self, Entry, FORMAT, REPLACED};
 use local::{files, output};
 use serde::{Deserialize, Serialize};
 
-use super::staging::REPLACED;
 use super::target::require_movable;
 
 /// First line of `format` during an exchange. A cluster refuses to start with it.
@@ -33,7 +32,7 @@ pub enum Cause {
 pub struct Entries {
     /// The volumes' own disk; `None` for the data directory, which may move.
     pub disk: Option<PathBuf>,
-    /// Those that existed before the exchange, and that it sets aside.
+    /// The entries that existed before the exchange, and that it sets aside.
     pub kept: BTreeSet<String>,
     pub absent: BTreeSet<String>,
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use history::{Connection, Consent, Data};
 use kubelet_lite::volume::transfer::Content;
-use local::kubernetes::{Api, Refused, text};
+use local::kubernetes::{Api, is_not_found, text};
 use local::progress::Progress;
 use local::{data_dir, files};
 use serde_json::Value;
@@ -50,7 +50,7 @@ fn kind_and_name(text: &str) -> Result<(String, String), &'static str> {
 
 fn present(api: &Api, path: &str) -> anyhow::Result<Option<Value>> {
     match api.get(path) {
-        Err(error) if error.downcast_ref::<Refused>().is_some_and(|it| it.code == 404) => Ok(None),
+        Err(error) if is_not_found(&error) => Ok(None),
         found => found.map(Some),
     }
 }

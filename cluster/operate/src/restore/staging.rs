@@ -18,7 +18,6 @@ use crate::backup::manifest::DATA;
 use crate::backup::{Unpacked, pull_records};
 
 pub const STAGING: &str = Entry::Staging.name();
-pub const REPLACED: &str = "replaced-";
 /// Directories that may have files of the user too, each after its parent.
 pub const SHARED: [&str; 4] = ["config", "pki", "pki/etcd", VOLUMES];
 

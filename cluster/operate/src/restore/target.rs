@@ -7,10 +7,10 @@ use kubelet_lite::runtime::host::mounts;
 use kubelet_lite::volume::BIN;
 use kubelet_lite::volume::directory::is_mounted;
 use local::data_dir::volumes::users;
-use local::data_dir::{self, Entry, IMAGES, VOLUMES};
+use local::data_dir::{self, Entry, IMAGES, REPLACED, VOLUMES};
 use local::files;
 
-use super::staging::{REPLACED, STAGING};
+use super::staging::STAGING;
 
 /// True if the directory has a cluster. Refuses one that is in use or has other files.
 pub fn is_occupied(path: &Path) -> anyhow::Result<bool> {

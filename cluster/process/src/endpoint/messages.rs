@@ -131,7 +131,7 @@ pub struct State {
     pub memory_budget_bytes: Option<usize>,
     /// By the part that tries to overcome them.
     pub faults: BTreeMap<String, Vec<Fault>>,
-    /// Of isolated nodes, by their names.
+    /// The states of isolated nodes, by their names.
     pub nodes: BTreeMap<String, NodeState>,
 }
 
@@ -164,7 +164,7 @@ impl std::fmt::Display for Fault {
 pub struct PartState {
     pub name: String,
     pub running: bool,
-    /// Those that nobody asked for.
+    /// The restarts that nobody asked for.
     pub restarts: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<String>,

@@ -46,7 +46,7 @@ enum Phase {
 
 /// The parts of one name, as their pod shows them.
 pub struct Condition {
-    /// Of one that is down, or else of the first.
+    /// The run of a part that is down, or else of the first.
     pub run: Run,
     pub is_running: bool,
     pub has_finished_job: bool,

@@ -81,7 +81,7 @@ impl ProxyPorts {
     }
 }
 
-/// Of health and of metrics.
+/// The addresses of health and of metrics.
 type Addresses = (Option<SocketAddr>, Option<SocketAddr>);
 
 fn addresses(config: &Config) -> Addresses {

@@ -40,11 +40,11 @@ pub struct Nodes {
     /// `None` unless further nodes can be added.
     pub further: Option<FurtherNodes>,
     pub real: RealNodes,
-    /// Those of the start.
+    /// The names of the nodes at the start.
     names: Vec<String>,
     /// One for each name, see [`Launcher::start`].
     settled: Vec<CancellationToken>,
-    /// Of the nodes that mount volumes.
+    /// The directories of the nodes that mount volumes.
     layouts: Vec<Layout>,
     kubelets: Stage,
     server: Stage,

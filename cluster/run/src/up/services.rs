@@ -83,7 +83,7 @@ impl Services {
         })
     }
 
-    /// Those of Ingresses and Gateways. Known until [`Self::start`].
+    /// The addresses of Ingresses and Gateways. Known until [`Self::start`].
     pub fn addresses(&self) -> Vec<Address> {
         self.ingress.iter().flat_map(|ports| ports.addresses.clone()).collect()
     }

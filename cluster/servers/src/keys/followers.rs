@@ -41,7 +41,7 @@ pub struct Laggard {
 
 pub struct Followers<'a> {
     pki: PathBuf,
-    /// Those that run on this machine.
+    /// The control planes that run on this machine.
     planes: Vec<ControlPlane>,
     /// The URLs of the other servers that the change reaches.
     servers: &'a [String],

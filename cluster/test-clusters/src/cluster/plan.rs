@@ -24,7 +24,7 @@ const BUILT_IN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public",
 pub struct Plan {
     pub options: TestClusterOptions,
     pub settings: TestSettings,
-    /// Those of `--crds`, then those of `--apply`.
+    /// The objects of `--crds`, then those of `--apply`.
     pub manifests: Vec<Manifest>,
     pub rules: Option<Value>,
     pub state: Option<State>,

@@ -42,7 +42,7 @@ struct State {
     reads: BTreeMap<Key, Instant>,
     /// Requests that a fault has failed, and that have not come again.
     failed: BTreeSet<Key>,
-    /// Those of them whose answer was lost.
+    /// The failed requests whose answer was lost.
     stored: BTreeSet<Key>,
     /// Time of the last fault, or of the retry after it.
     disturbed: Option<Instant>,

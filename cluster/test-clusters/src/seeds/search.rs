@@ -41,7 +41,7 @@ pub struct Search<'a> {
     cases: Vec<Case>,
     /// The denied requests, with the first run that had each.
     denials: Vec<(String, String)>,
-    /// Those that the controller has needed in any run.
+    /// The rights that the controller has needed in any run.
     pub(super) rights: BTreeSet<Action>,
 }
 

@@ -59,7 +59,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Of several API servers. The timeline is that of the busiest one in which a rule has fired.
+    /// Merges the outcomes of several API servers. The timeline is that of the busiest one in which a rule has fired.
     pub fn merge(mut all: Vec<Self>) -> Self {
         all.order_by_key(|one| (!one.fired.is_empty(), one.report.timeline.len()));
         let mut merged = all.pop().unwrap_or_default();

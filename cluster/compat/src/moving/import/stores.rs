@@ -13,7 +13,7 @@ use crate::moving::objects::REGISTRY;
 
 pub const BOOTSTRAP: &str = "/bootstrap/";
 const PAGE: i64 = 200;
-/// Of keys with a lease, whose rest a server does not tell cheaply. Events have the longest.
+/// The lifetime of keys with a lease, whose remaining time a server does not tell cheaply. Events have the longest.
 const LIFETIME_SECONDS: i64 = 3600;
 /// Eight times etcd's largest recommended database.
 const MAX_UNZIPPED_BYTES: u64 = 64 << 30;

@@ -78,12 +78,12 @@ pub struct Abilities {
 }
 
 impl Abilities {
-    /// Those of this process's node, unless it has taken up the namespaces of an earlier one.
+    /// The abilities of this process's node, unless it has taken up the namespaces of an earlier one.
     pub fn entered() -> Option<&'static Self> {
         ABILITIES.get()
     }
 
-    /// Those that a node would have, or the reason for which it could not run containers. Changes nothing. Must
+    /// The abilities that a node would have, or the reason for which it could not run containers. Changes nothing. Must
     /// be called before any thread exists.
     pub fn expected() -> Result<Self, String> {
         let ids = Trial::run()?.subordinate.map(drop);

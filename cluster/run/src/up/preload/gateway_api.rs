@@ -97,7 +97,7 @@ impl GatewayApi {
                 format!("apply the definitions of Gateway API, or name their file with --gateway-definitions; cannot use {RELEASE}")
             })?,
         };
-        // That of Gateways comes last, so that a start which is cut short is completed by the next.
+        // The CRD of Gateways comes last, so that a start which is cut short is completed by the next.
         all.order_by_key(|one| text(one, "metadata.name") == main);
         for definition in &all {
             let name = text(definition, "metadata.name");
