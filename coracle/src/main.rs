@@ -21,7 +21,7 @@ mod without_node;
 
 use std::process::ExitCode;
 
-use run::host::shell;
+use run_process::host::shell;
 
 #[cfg(not(feature = "node"))]
 use self::without_node as node;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use alone::{apiserver, store};
 use clap::Parser;
-use run::logging;
+use run_process::logging;
 
 use crate::choice::LocalClusters;
 use crate::cli::{Cli, Command};

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 #[cfg(feature = "node")]
 use operate::open_backup;
-use run::logging;
+use run_process::logging;
 use settings::logging::LogOptions;
 use test_clusters::cluster::{RunArguments, TestClusterOptions};
 

@@ -133,7 +133,7 @@ pub fn read_small(arguments: &[OsString]) -> Option<Cli> {
 
 /// Runs a role. Its log starts only now, because a file may have the settings for it.
 pub fn serve(record: &Record, role: fn(&Record) -> anyhow::Result<()>) -> anyhow::Result<()> {
-    run::logging::start(&record.values.part()?);
+    run_process::logging::start(&record.values.part()?);
     // The role reports a directory that cannot be chosen.
     if let Some(data_dir) = record.data_dir().ok().filter(|_| !record.is_temporary()) {
         operate::follow_move(&data_dir)?;
@@ -151,7 +151,7 @@ fn resolve_and_serve<T: OfRole>(
 /// Starts the logging too.
 pub fn run(command: Command, log: &LogOptions) -> ExitCode {
     if !matches!(command, Command::Up(_) | Command::Server(_) | Command::Agent(_)) {
-        run::logging::start(log);
+        run_process::logging::start(log);
     }
     if let Command::Up(_)
     | Command::Server(_)
@@ -159,7 +159,7 @@ pub fn run(command: Command, log: &LogOptions) -> ExitCode {
     | Command::Kubelet(_)
     | Command::Image(_) = command
     {
-        run::host::shell::reset();
+        run_process::host::shell::reset();
     }
     exit::of_result(match command {
         Command::Up(arguments) => up::run(*arguments),
@@ -171,7 +171,7 @@ pub fn run(command: Command, log: &LogOptions) -> ExitCode {
         Command::Bundle(arguments) => bundle::run(&arguments),
         Command::Server(arguments) => match arguments.command {
             Some(command) => {
-                run::logging::start(log);
+                run_process::logging::start(log);
                 servers::manage(command)
             }
             None => resolve_and_serve(arguments.given, servers::run),

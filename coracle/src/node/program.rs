@@ -4,7 +4,8 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
-use run::{clean, data_plane, isolated, kubelet, logging};
+use run::{clean, kubelet};
+use run_process::logging;
 
 use super::{go_flags, kind, kubeadm, operations};
 use crate::exit;
@@ -20,8 +21,8 @@ pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
             let code = container_runtime::containers::shim_main(rest);
             Some(u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from))
         }
-        Some(data_plane::COMMAND) => Some(data_plane::run(rest)),
-        Some(isolated::init::COMMAND) => Some(isolated::init::run()),
+        Some(run_data_plane::COMMAND) => Some(run_data_plane::run(rest)),
+        Some(run_isolated::INIT_COMMAND) => Some(run_isolated::run_init()),
         Some(clean::REAPER) => Some(clean::run_reaper(rest)),
         Some(operate::cluster::ERASER) => Some(clean::eraser::run(rest)),
         Some(_) | None => network::cni::is_plugin_call().then(network::cni::plugin_main),
@@ -69,7 +70,7 @@ fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
     match settings::kubelet::options::Cli::try_parse_from(arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
-            run::host::shell::reset();
+            run_process::host::shell::reset();
             exit::of_result(kubelet::run(&cli.options))
         }
         Err(error) => exit::of_usage(&error),

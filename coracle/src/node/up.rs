@@ -14,7 +14,7 @@ pub struct UpArguments {
 pub fn run(UpArguments { launch, given }: UpArguments) -> anyhow::Result<()> {
     let resolved = given.resolve()?;
     if launch.detach {
-        run::logging::start(&resolved.record.values.part()?);
+        run_process::logging::start(&resolved.record.values.part()?);
         return launch.detach(resolved);
     }
     super::command::serve(&launch.in_foreground(resolved)?, |record| {
