@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use base::order::Order;
+
 use crate::sync::lock;
 
 pub const RESOLV_CONF: &str = "/etc/resolv.conf";
@@ -62,7 +64,7 @@ impl Files {
         let expression = regex::escape(name).replace(r"\*", ".*").replace(r"\?", ".");
         let expression = regex::Regex::new(&format!("^{expression}$"));
         paths.retain(|path| expression.as_ref().is_ok_and(|name| name.is_match(split(path).1)));
-        paths.sort_unstable();
+        paths.order();
         paths
     }
 }

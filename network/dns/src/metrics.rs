@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
 
+use base::order::Order;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
@@ -92,7 +93,7 @@ impl Collector for Registry {
             for series in lock(&scope.0).iter() {
                 let mut labels: Vec<_> =
                     series.labels.iter().map(label).chain(fixed.clone()).collect();
-                labels.sort();
+                labels.order();
                 families.entry(series.metric.name).or_default().push((labels, series.clone()));
             }
         }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use base::order::{CollectOrdered, Order};
+
 use crate::link::Netlink;
 use crate::nftables::{self, Family};
 use crate::{Error, Names, firewall, forwarding, nat, netns, node_netns, transparent};
@@ -26,7 +28,7 @@ pub fn clusters() -> BTreeSet<String> {
     let devices = fs::read_to_string("/proc/self/net/dev").unwrap_or_default();
     let links = devices.lines().filter_map(|line| Some(line.split_once(':')?.0.trim().to_owned()));
     let owners = links.chain(netns::list("cora-")).filter_map(|name| Names::owner_of(&name));
-    owners.map(|names| names.tag().to_owned()).collect()
+    owners.map(|names| names.tag().to_owned()).collect_set()
 }
 
 /// Lists a cluster's interfaces and namespaces.
@@ -35,7 +37,7 @@ pub async fn leftovers(names: &Names) -> Result<Leftovers, Error> {
     let (veth_prefix, bridge) = (names.veth_prefix(), names.bridge());
     let mut links: Vec<_> =
         all.filter(|name| name.starts_with(&veth_prefix) || *name == bridge).collect();
-    links.sort_by_key(|name| *name == bridge);
+    links.order_by_key(|name| *name == bridge);
     Ok(Leftovers { links, namespaces: netns::list(&names.netns_prefix()) })
 }
 

@@ -2,10 +2,11 @@
 //!
 //! Both processes serve the same sockets for a moment, so no client is refused and no queue is lost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use base::order::CollectOrdered;
 use tokio_util::sync::CancellationToken;
 
 /// Sockets by the names that their users give them.
@@ -15,7 +16,7 @@ pub type Sockets = BTreeMap<String, Arc<OwnedFd>>;
 #[derive(Clone, Default)]
 pub struct Handover {
     /// Weak, so that a socket closes with its user.
-    open: Arc<Mutex<BTreeMap<String, Weak<OwnedFd>>>>,
+    open: Arc<Mutex<HashMap<String, Weak<OwnedFd>>>>,
     /// Cancelled by the component once it serves from complete state.
     pub serving: CancellationToken,
     /// Cancelled once a successor serves. The component then takes no new work, finishes the rest and returns.
@@ -41,10 +42,12 @@ impl Handover {
 
     pub fn sockets(&self) -> Sockets {
         let open = self.open();
-        open.iter().filter_map(|(name, socket)| Some((name.clone(), socket.upgrade()?))).collect()
+        open.iter()
+            .filter_map(|(name, socket)| Some((name.clone(), socket.upgrade()?)))
+            .collect_map()
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<String, Weak<OwnedFd>>> {
+    fn open(&self) -> MutexGuard<'_, HashMap<String, Weak<OwnedFd>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

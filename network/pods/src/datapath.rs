@@ -1,9 +1,9 @@
 //! The host's side of a plan: tunnel, routes, masquerading and `subnet.env`.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
 use base::file::{self, Survives};
+use base::order::CollectOrdered;
 use network::firewall::{self, Admission, Peers, Traffic};
 use network::nat::{self, Masquerade};
 use network::overlay::{NextHop, Routes, SubnetEnv, Tunnel, Underlay, remove_tunnels, wireguard};
@@ -211,6 +211,6 @@ fn peers(view: &View, underlay: &Underlay, backend: Backend) -> Option<Peers> {
     };
     let nodes = view.remote_peers(underlay).map(|peer| peer.lease.public_ip);
     let routers = view.conf.peering.routers.iter().map(|router| router.address);
-    let addresses = BTreeSet::from_iter(nodes.chain(routers));
+    let addresses = nodes.chain(routers).collect_set();
     Some(Peers { addresses: addresses.into_iter().map(Into::into).collect(), protocol, port })
 }

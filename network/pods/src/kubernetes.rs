@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::Order;
 use client::cache::Config as Selection;
 use client::light::{ConfigMap, Node};
 use client::{Cache, Delta};
@@ -205,7 +206,7 @@ impl Registry for Nodes<'_> {
             self.patch_status(json!({"metadata": {"annotations": lease.annotations()}})).await?;
         }
         let mut nodes = self.nodes.list();
-        nodes.sort_by_cached_key(|node| {
+        nodes.order_by_key(|node| {
             (node.metadata.creation_timestamp.clone(), node.metadata.name.clone())
         });
         nodes.retain(|node| node.metadata.name != own.metadata.name);

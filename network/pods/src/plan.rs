@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use base::order::CollectOrdered;
 use ipnet::{IpNet, Ipv4Net};
 use network::ipv6;
 use network::overlay::{NextHop, Underlay};
@@ -63,7 +64,7 @@ pub fn plan(view: &View, underlay: &Underlay, problems: &mut Vec<String>) -> Hop
     let blocks =
         peers().flat_map(|peer| peer.blocks.iter().map(move |one| (peer, IpNet::V4(*one))));
     let mut hops: Hops =
-        view.blocks.iter().map(|own| (IpNet::V4(*own), NextHop::Blackhole)).collect();
+        view.blocks.iter().map(|own| (IpNet::V4(*own), NextHop::Blackhole)).collect_map();
     for (peer, range) in ipv4.chain(ipv6).chain(blocks) {
         match check_range(view, &hops, range)
             .and_then(|()| hop(view.conf.backend, underlay, &peer.lease, range))

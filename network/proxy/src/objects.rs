@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::Order;
 use client::cache::Config;
 use client::{Cache, Decode, ObjectKey};
 use kube::core::Request;
@@ -65,7 +66,7 @@ pub fn publication(addresses: &[IpAddr]) -> Value {
 /// All objects of a cache, the oldest first: in a conflict it keeps what it has.
 pub fn by_age<K: Resource>(cache: &Cache<K>) -> Vec<Arc<K>> {
     let mut all = cache.list();
-    all.sort_by(|one, other| age(&**one).cmp(&age(&**other)));
+    all.order_by(|one, other| age(&**one).cmp(&age(&**other)));
     all
 }
 

@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base::order::Order;
 use client::light::Node;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use kube::api::{Api, ListParams};
@@ -116,7 +117,7 @@ impl Settings {
             pod_ranges.extend(&cluster.cluster_ranges);
             service_ranges.extend(cluster.service_ranges());
         }
-        service_ranges.sort_unstable();
+        service_ranges.order();
         let node_addresses = node_addresses(&config, node);
         Self { config, embedding, pod_ranges, service_ranges, node_addresses }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use base::order::CollectOrdered;
 use base::spare::Spare;
 use client::cache::Config;
 use client::{Cache, Delta, ObjectKey};
@@ -93,7 +94,7 @@ impl Sources {
             lock(&self.index).slices.get(&ObjectKey::of(service)).cloned().unwrap_or_default();
         let all = slices.values().flat_map(|slice| &slice.endpoints);
         let ready = all.filter(|one| one.conditions.ready != Some(false));
-        ready.filter_map(|one| one.node_name.as_deref()).map(str::to_owned).collect()
+        ready.filter_map(|one| one.node_name.as_deref()).map(str::to_owned).collect_set()
     }
 
     pub fn slices_of(&self, service: &ObjectKey) -> Vec<Arc<EndpointSlice>> {

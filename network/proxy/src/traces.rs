@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use ipnet::IpNet;
 use network::{Names, nftables};
 
@@ -48,7 +49,7 @@ impl Traces {
     pub fn of_cluster(names: &Names) -> Result<Self, Error> {
         let note = link::alias(&names.bridge()).map_err(Error::io("look at the bridge"))?;
         Ok(Self {
-            modes: note.split(' ').filter_map(|word| word.parse().ok()).collect(),
+            modes: note.split(' ').filter_map(|word| word.parse().ok()).collect_set(),
             excluded: note.split(' ').filter_map(|word| word.parse().ok()).collect(),
             table: settings::service_table(names),
             bridge: Some(names.bridge()),

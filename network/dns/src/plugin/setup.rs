@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::Order;
 use findings::Findings;
 
 use super::{
@@ -48,7 +49,7 @@ const MAX_CHAIN: usize = 256;
 /// Names of all plug-ins.
 pub fn names() -> Vec<&'static str> {
     let mut names = PLUGINS.map(|(name, _)| name).to_vec();
-    names.sort_unstable();
+    names.order();
     names
 }
 

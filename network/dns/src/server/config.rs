@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::{CollectOrdered, Order};
 use findings::Findings;
 
 use super::{Environment, Page, Router};
@@ -86,13 +87,13 @@ impl Config {
         }
         conclude(faults, findings)?;
         let routers = routers.into_iter().map(|(address, router)| (address, Arc::new(router)));
-        Ok(Self { routers: routers.collect(), settings })
+        Ok(Self { routers: routers.collect_map(), settings })
     }
 }
 
 /// Logs the warning, or fails with all faults, at the line of the first.
 fn conclude(mut faults: Vec<Fault>, mut findings: Findings) -> Result<(), Fault> {
-    faults.sort_by_key(|fault| fault.line);
+    faults.order_by_key(|fault| fault.line);
     // A block is read once for each of its zones.
     faults.dedup();
     if faults.len() == 1 {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use base::order::CollectOrdered;
 use base::task::catch_panic;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -105,7 +106,7 @@ impl Server {
             .pages
             .iter()
             .map(|((address, _), line)| ((Protocol::Http, *address), *line));
-        let wanted: BTreeMap<_, _> = dns.chain(http).collect();
+        let wanted: BTreeMap<_, _> = dns.chain(http).collect_map();
         let mut opened = Vec::new();
         for (&key, &line) in wanted.iter().filter(|(key, _)| !self.listeners.contains_key(key)) {
             let sockets = Sockets::open(&self.shared.environment, key.0, key.1);

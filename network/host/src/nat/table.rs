@@ -5,6 +5,7 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use base::order::Order;
 use ipnet::{IpNet, Ipv4Net};
 
 use super::rules::{self, Forward};
@@ -208,7 +209,7 @@ impl Layout {
         };
         let mut v4: Vec<Forward> = ports().map(|(pod, port)| (pod.into(), port)).collect();
         // The port of a node's own address comes before the same port of all addresses.
-        v4.sort_by_key(|(_, port)| !port.host_ip.is_some_and(|own| self.cluster.contains(&own)));
+        v4.order_by_key(|(_, port)| !port.host_ip.is_some_and(|own| self.cluster.contains(&own)));
         let mut all = vec![(self.cluster.into(), v4)];
         if let Some(ipv6::Ranges { cluster, node }) = self.ipv6 {
             let v6 = ports().filter(|(_, port)| port.host_ip.is_none());

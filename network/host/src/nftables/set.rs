@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use base::order::Order;
 use ipnet::IpNet;
 
 use super::encode::{Attributes, ITEM, VALUE, octets, verdict};
@@ -91,7 +92,7 @@ pub(super) fn bounds(ranges: &[IpNet]) -> Vec<Element> {
     let length = octets(first.addr()).len();
     let mut spans: Vec<(u128, u128)> =
         ranges.iter().map(|range| (number(range.network()), number(range.broadcast()))).collect();
-    spans.sort_unstable();
+    spans.order();
     spans.dedup_by(|next, kept| {
         let touches = next.0 <= kept.1.saturating_add(1);
         kept.1 = if touches { kept.1.max(next.1) } else { kept.1 };

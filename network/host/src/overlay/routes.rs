@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 
+use base::order::CollectOrdered;
 use ipnet::IpNet;
 use nix::libc::{RTM_DELNEIGH, RTM_DELROUTE, RTM_NEWNEIGH, RTM_NEWROUTE};
 
@@ -75,7 +76,7 @@ impl Routes<'_> {
     fn steps(&self, socket: &Socket) -> io::Result<Vec<Step>> {
         let mut steps = self.neighbour_steps(socket)?;
         let mut missing: BTreeSet<_> =
-            self.hops.iter().map(|(range, hop)| self.route(*range, *hop)).collect();
+            self.hops.iter().map(|(range, hop)| self.route(*range, *hop)).collect_set();
         for route in Route::list(socket)? {
             let is_own = (route.source, route.metric) == self.mark(route.range);
             let is_decided = !self.is_partial || self.hops.contains_key(&route.range);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use ipnet::IpNet;
 use tokio::time::Instant;
 
@@ -71,7 +72,7 @@ impl Learned {
 
     pub fn failed(&mut self, failure: &Failure, now: Instant) {
         self.problem = Some(failure.to_string());
-        self.stale = self.routes.keys().copied().collect();
+        self.stale = self.routes.keys().copied().collect_set();
         match failure.is_interruption() && !self.stale.is_empty() {
             true => self.expiry = self.expiry.or(Some(now + self.restart_time)),
             false => self.remove_stale(),

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
+use base::order::CollectOrdered;
 use ipnet::IpNet;
 use network::overlay::{NextHop, Underlay};
 
@@ -45,7 +46,7 @@ impl Rib {
             IpNet::V6(_) => Some((range, Path::via(underlay.ipv6?.into()))),
         });
         let reflects = view.conf.peering.reflectors.contains(&view.name);
-        Self { own: own.collect(), reflects, ..Self::default() }
+        Self { own: own.collect_map(), reflects, ..Self::default() }
     }
 
     /// Leaves out routes into this node's own ranges and into its link.
@@ -79,7 +80,7 @@ impl Rib {
 
     pub fn hops(&self) -> Hops {
         let usable = self.best.iter().filter(|(_, best)| best.is_on_link);
-        usable.map(|(range, best)| (*range, NextHop::Direct(best.path.next_hop))).collect()
+        usable.map(|(range, best)| (*range, NextHop::Direct(best.path.next_hop))).collect_map()
     }
 
     pub fn exports(&self, local: &Local, to: &Neighbour) -> BTreeMap<IpNet, Path> {
@@ -93,7 +94,7 @@ impl Rib {
         let reflected = self.best.iter().filter(|(_, best)| self.reflects && passes(best.from));
         let all = reflected.map(|(range, best)| (range, &best.path)).chain(&self.own);
         let all = all.filter(|(_, path)| to.relation.is_node() || !is_link_local(path));
-        all.map(|(range, path)| (*range, outgoing(path.clone(), local, to))).collect()
+        all.map(|(range, path)| (*range, outgoing(path.clone(), local, to))).collect_map()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The sessions of a node. One that a new configuration has too is not interrupted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Sessions that wait for their neighbour to connect, by its address.
-type Callers = BTreeMap<IpAddr, mpsc::Sender<TcpStream>>;
+type Callers = HashMap<IpAddr, mpsc::Sender<TcpStream>>;
 
 pub struct Speaker {
     password_file: Option<PathBuf>,

@@ -9,6 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use base::order::CollectOrdered;
 use client::ObjectKey;
 use network::Protocol;
 use serde_json::json;
@@ -110,7 +111,7 @@ impl<'a> Finder<'a> {
     pub fn new(sources: &'a Sources, is_usable: fn(IpAddr) -> bool) -> Self {
         let services = sources.services.list();
         let cluster_ips = addresses(services.iter().flat_map(|service| &service.spec.cluster_ips));
-        let destinations = Destinations::new(cluster_ips.into_iter().collect(), is_usable);
+        let destinations = Destinations::new(cluster_ips.into_iter().collect_set(), is_usable);
         Self {
             sources,
             destinations,
@@ -203,7 +204,7 @@ impl<'a> Finder<'a> {
         let services = self.service_addresses.get_or_init(|| {
             let all = self.sources.services.list();
             let routes = all.iter().flat_map(|service| Plan::of(service, &[]).routes);
-            Arc::new(routes.map(|(frontend, _)| frontend.address.ip()).collect())
+            Arc::new(routes.map(|(frontend, _)| frontend.address.ip()).collect_set())
         });
         let external = External::new(host, port, services.clone());
         if external.is_forbidden() {

@@ -1,6 +1,6 @@
 //! The listening sockets: the node's ports, and one for each port of a Gateway's Service.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
@@ -45,7 +45,7 @@ pub struct Doors {
     /// Has each door until its last client has finished.
     pub serving: TaskTracker,
     pub stop: CancellationToken,
-    pub open: BTreeMap<Door, Open>,
+    pub open: HashMap<Door, Open>,
 }
 
 pub struct Open {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use serde_json::json;
 
 use super::caches::Kind;
@@ -29,9 +30,9 @@ impl Publisher<'_> {
         slices: &[Arc<EndpointSlice>],
     ) -> Option<Write> {
         let gateway = &*front.gateway;
-        let mut nodes = BTreeSet::from_iter(addresses(
-            slices.iter().filter_map(|it| annotation(&**it, NODE_ADDRESS)),
-        ));
+        let mut nodes = addresses(slices.iter().filter_map(|it| annotation(&**it, NODE_ADDRESS)))
+            .into_iter()
+            .collect_set();
         nodes.extend(front.placement.is_on_node().then_some(self.config.address));
         if slices.is_empty() && front.placement.is_on_node() {
             // Each server may take itself for the first, and must not remove the others.

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
+use base::order::Order;
 use client::ObjectKey;
 
 use super::backends::Resolver;
@@ -235,7 +236,7 @@ fn hosts_at<'a>(route: &'a Route, listener: &Draft<'a>) -> Vec<&'a str> {
     let own = route.spec.hostnames.iter().map(|name| hosts::key(name));
     let own = own.chain(route.spec.hostnames.is_empty().then_some(""));
     let mut all = Vec::from_iter(own.filter(|key| overlap(key, listener.host())));
-    all.sort_unstable();
+    all.order();
     all.dedup();
     all
 }

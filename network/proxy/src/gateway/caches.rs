@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::{CollectOrdered, Order};
 use client::cache::Config as Selectors;
 use client::light::{ConfigMap, Namespace, Node};
 use client::{Cache, Decode, Delta, ObjectKey};
@@ -247,7 +248,7 @@ impl Caches {
             Vec::from_iter(it.cache.list().into_iter().map(|route| (it.kind, route)))
         };
         all.routes = routes.iter().flat_map(with_kind).collect();
-        all.routes.sort_by(|(_, one), (_, other)| age(&**one).cmp(&age(&**other)));
+        all.routes.order_by(|(_, one), (_, other)| age(&**one).cmp(&age(&**other)));
         all.config_maps =
             self.config_maps.follow(&feeds.client, all.named_config_maps(), &feeds.wake).await;
         Some(all)
@@ -281,6 +282,6 @@ impl Objects {
                 }
             }
         }
-        named.into_values().flatten().collect()
+        named.into_values().flatten().collect_set()
     }
 }

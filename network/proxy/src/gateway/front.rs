@@ -1,9 +1,10 @@
 //! One Gateway during a pass, with its ListenerSets, and what remains of it for its status.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::ObjectKey;
 use client::light::Secret;
 
@@ -43,7 +44,7 @@ pub struct Assembly<'a> {
     pub identity: Identity,
     /// The addresses that it asks for.
     pub wishes: Vec<IpAddr>,
-    families: BTreeMap<u16, Family>,
+    families: HashMap<u16, Family>,
     hosts: HashSet<(u16, &'a str)>,
 }
 
@@ -82,7 +83,7 @@ impl<'a> Assembly<'a> {
             refusal,
             identity: identity.transpose(),
             wishes,
-            families: BTreeMap::new(),
+            families: HashMap::new(),
             hosts: HashSet::new(),
         };
         assembly.add(context, Kind::Gateway, gateway);
@@ -132,7 +133,7 @@ impl<'a> Assembly<'a> {
     }
 
     pub fn ports(&self) -> BTreeSet<u16> {
-        self.families.keys().copied().collect()
+        self.families.keys().copied().collect_set()
     }
 
     /// The report on the Gateway, still without its placement.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use base::order::CollectOrdered;
 use certs::AlternativeNames;
 use client::ObjectKey;
 use serde_json::json;
@@ -101,7 +102,7 @@ impl Policies {
             policy.status.ancestors.iter().partition(|it| &*it.controller_name == CONTROLLER);
         let note = (!policy.spec.options.is_empty()).then_some("spec.options has no effect");
         let gateways: BTreeSet<_> =
-            services(policy).flat_map(|(key, _)| &self.users[&key]).collect();
+            services(policy).flat_map(|(key, _)| &self.users[&key]).collect_set();
         let entry = |gateway: &ObjectKey| {
             let ancestor_ref = Ref {
                 group: Some(GROUP.into()),

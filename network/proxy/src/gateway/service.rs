@@ -1,6 +1,5 @@
 //! The Service of a Gateway, and each server's EndpointSlice for it.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -85,7 +84,7 @@ impl Publisher<'_> {
         let wish = front.wishes.iter().find(is_of_pool);
         let mut inherited = json!({
             "metadata": {"labels": infrastructure.labels, "annotations": infrastructure.annotations},
-            "spec": BTreeMap::from_iter(wish.map(|wish| ("loadBalancerIP", wish))),
+            "spec": wish.map_or_else(|| json!({}), |wish| json!({"loadBalancerIP": wish})),
         });
         // A label's value is shorter than a name may be.
         if name(gateway).len() <= 63 {

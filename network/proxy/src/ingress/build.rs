@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::ObjectKey;
 use serde_json::{Value, json};
 
@@ -40,7 +41,7 @@ pub fn named_secrets(ingresses: &[Arc<Ingress>]) -> BTreeSet<ObjectKey> {
     let key = |ingress: &Arc<Ingress>| {
         Some(ObjectKey::new(namespace(&**ingress), secret_name(Annotations(ingress))?))
     };
-    ingresses.iter().filter_map(key).collect()
+    ingresses.iter().filter_map(key).collect_set()
 }
 
 pub fn texts(ingress: &Ingress) -> Texts<'_> {

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use base::order::Order;
 use http::header::COOKIE;
 use http::{HeaderMap, HeaderName};
 
@@ -41,7 +42,7 @@ enum HeaderTest {
 /// The Ingresses in their order, but canaries after all others, whose rules they need.
 pub fn canaries_last(ingresses: &[Arc<Ingress>]) -> Vec<Arc<Ingress>> {
     let mut all = ingresses.to_vec();
-    all.sort_by_cached_key(|ingress| is_canary(Annotations(ingress)));
+    all.order_by_key(|ingress| is_canary(Annotations(ingress)));
     all
 }
 

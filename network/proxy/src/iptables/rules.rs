@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
+
 use crate::Settings;
 use crate::model::{Exposure, Family, Frontend, Policy, Route, digest};
 
@@ -24,7 +26,8 @@ pub const FIXED: [(&str, &str); 9] = [
 pub type Chains = BTreeMap<(&'static str, String), Vec<String>>;
 
 pub fn chains(family: Family, settings: &Settings, routes: &BTreeMap<Frontend, Route>) -> Chains {
-    let chains = FIXED.iter().map(|(table, name)| ((*table, name.to_string()), vec![])).collect();
+    let chains =
+        FIXED.iter().map(|(table, name)| ((*table, name.to_string()), vec![])).collect_map();
     let mut writer = Writer { family, settings, chains };
     for (frontend, route) in routes {
         writer.refusal(frontend, route);

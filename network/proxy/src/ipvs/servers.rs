@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 
+use base::order::CollectOrdered;
 use ipnet::IpNet;
 use network::Protocol;
 
@@ -51,7 +52,7 @@ pub fn remove(excluded: &[IpNet]) -> io::Result<()> {
 
 fn ours(control: &Control, excluded: &[IpNet]) -> io::Result<BTreeSet<Frontend>> {
     let is_ours = |one: &Frontend| !excluded.iter().any(|range| range.contains(&one.address.ip()));
-    Ok(control.virtual_servers()?.into_iter().filter(is_ours).collect())
+    Ok(control.virtual_servers()?.into_iter().filter(is_ours).collect_set())
 }
 
 impl Servers {
@@ -82,7 +83,7 @@ impl Servers {
         self.control.put(server, &self.scheduler, route.port.affinity)?;
         // IPVS has one list for all clients; the table drops those whom the policy Local binds.
         let policy = if route.drops() { route.inside_policy() } else { route.policy };
-        let mut missing: BTreeSet<_> = route.port.endpoints(policy).iter().copied().collect();
+        let mut missing: BTreeSet<_> = route.port.endpoints(policy).iter().copied().collect_set();
         let mut leaving = vec![];
         for real in self.control.real_servers(server)? {
             if !missing.contains(&real.address) {

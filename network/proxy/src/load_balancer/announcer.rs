@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::cache::Config as Selectors;
 use client::light::Node;
 use client::{Cache, ObjectKey};
@@ -121,7 +122,7 @@ pub async fn announce(
 impl Tenure {
     /// Records the end of a round.
     fn note(&self, held: &Held) {
-        let now = BTreeSet::from_iter(held.keys().copied());
+        let now = held.keys().copied().collect_set();
         self.addresses.send_if_modified(|known| std::mem::replace(known, now) != *known);
         self.handover.serving.cancel();
     }
@@ -184,7 +185,7 @@ impl Announcer<'_> {
     /// The addresses that this node is to hold.
     async fn wanted(&self, all: &Addresses) -> BTreeSet<IpAddr> {
         let predecessors = self.predecessors(all);
-        let replies = probe(predecessors.values().flatten().copied().collect()).await;
+        let replies = probe(predecessors.values().flatten().copied().collect_set()).await;
         let (mut wanted, mut doubtful) = (BTreeSet::new(), BTreeSet::new());
         for (address, before) in predecessors {
             let replies = Vec::from_iter(before.iter().map(|node| replies[node]));
@@ -215,7 +216,7 @@ impl Announcer<'_> {
         }
         let api = ObjectKey::new("default", "kubernetes");
         let servers = self.sources.endpoints(&api, &Locality::default());
-        let replies = probe(servers.iter().map(|server| server.address).collect()).await;
+        let replies = probe(servers.iter().map(|server| server.address).collect_set()).await;
         replies.values().any(|reply| *reply == Reply::Accepts)
     }
 
@@ -230,12 +231,12 @@ impl Announcer<'_> {
         let of_address = |(address, services): (&IpAddr, &Vec<Arc<Service>>)| {
             // Those among them that keep traffic local have the same pods.
             let local = services.iter().filter(|one| one.spec.is_external_traffic_local());
-            let preferred = local.flat_map(|one| self.sources.nodes_of(one)).collect();
+            let preferred = local.flat_map(|one| self.sources.nodes_of(one)).collect_set();
             let ranked = rank(&nodes, *address, &preferred);
             let own = ranked.iter().position(|node| node.name == self.notices.node_name())?;
-            Some((*address, ranked[..own].iter().map(|node| node.probe).collect()))
+            Some((*address, ranked[..own].iter().map(|node| node.probe).collect_set()))
         };
-        all.iter().filter_map(of_address).collect()
+        all.iter().filter_map(of_address).collect_map()
     }
 
     fn hold(&mut self, address: IpAddr) -> io::Result<()> {
@@ -266,5 +267,5 @@ async fn probe(ports: BTreeSet<SocketAddr>) -> BTreeMap<SocketAddr, Reply> {
             Ok(Err(_)) | Err(_) => (port, Reply::Silent),
         }
     };
-    JoinSet::from_iter(ports.into_iter().map(ask)).join_all().await.into_iter().collect()
+    JoinSet::from_iter(ports.into_iter().map(ask)).join_all().await.into_iter().collect_map()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
+use base::order::Order;
 use client::light::Node;
 use ipnet::IpNet;
 use sha2::{Digest, Sha256};
@@ -51,7 +52,7 @@ pub fn rank<'a>(
     preferred: &BTreeSet<String>,
 ) -> Vec<&'a Candidate> {
     let mut ranked: Vec<_> = nodes.iter().collect();
-    ranked.sort_by_cached_key(|node| {
+    ranked.order_by_key(|node| {
         let is_on_link = node.links.iter().any(|link| link.contains(&address));
         let hash = Sha256::digest(format!("{address} {}", node.name));
         (!is_on_link, !node.is_ready, !preferred.contains(&node.name), node.is_excluded, hash)

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::Cache;
 use client::cache::Config as Selectors;
 use client::light::Node;
@@ -178,7 +179,7 @@ fn nodes_with_endpoints(service: &Service, slices: &[Arc<EndpointSlice>]) -> BTr
     });
     let ready =
         own.flat_map(|slice| &slice.endpoints).filter(|one| one.conditions.ready != Some(false));
-    ready.filter_map(|one| one.node_name.as_deref().map(str::to_owned)).collect()
+    ready.filter_map(|one| one.node_name.as_deref().map(str::to_owned)).collect_set()
 }
 
 /// External addresses come first. The internal ones stay, since a NAT delivers its packets there.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::Order;
 use client::ObjectKey;
 use ipnet::{IpAddrRange, IpNet, Ipv4AddrRange, Ipv6AddrRange};
 
@@ -87,7 +88,7 @@ impl Pool {
             let mut held = wish.service.status.published().into_iter().chain(kept);
             !held.any(|ip| wish.accepts(ip) && ledger.give(wish, ip).is_ok())
         });
-        waiting.sort_by_key(|wish| wish.requested.is_none());
+        waiting.order_by_key(|wish| wish.requested.is_none());
         for family in Family::ALL {
             let mut rest = self.members(family);
             for wish in waiting.iter().copied().filter(|wish| wish.family == family) {

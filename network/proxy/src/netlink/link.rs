@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
+use base::order::CollectOrdered;
 use ipnet::{IpNet, Ipv4Net};
 use network::link::{self, Link, named};
 use network::netlink::{APPEND, CREATE, Message, Socket, tolerate};
@@ -66,7 +67,7 @@ pub fn addresses_except(links: &[&str]) -> BTreeSet<IpAddr> {
 fn addresses(is_wanted: impl Fn(u32) -> bool) -> io::Result<BTreeSet<IpAddr>> {
     let wanted = interfaces::all()?.into_iter().filter(|own| is_wanted(own.interface));
     let is_link_local = |ip: &IpAddr| matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
-    Ok(wanted.map(|own| own.range.addr()).filter(|ip| !is_link_local(ip)).collect())
+    Ok(wanted.map(|own| own.range.addr()).filter(|ip| !is_link_local(ip)).collect_set())
 }
 
 /// Idempotent.

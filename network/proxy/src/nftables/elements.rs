@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use base::order::Order;
 use network::nftables::{self, Field, SetKind, Side, Value};
 
 use crate::model::{Frontend, Policy, Route, octets};
@@ -179,7 +180,7 @@ pub fn of(frontend: &Frontend, route: &Route) -> Vec<Element> {
             ));
         }
     }
-    all.sort_unstable();
+    all.order();
     all
 }
 

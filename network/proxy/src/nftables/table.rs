@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use base::order::CollectOrdered;
 use network::nftables;
 
 use super::affinity::Affinity;
@@ -80,7 +81,7 @@ impl Table {
                 self.counts.remove(&(pool, endpoints.len() as u32));
             }
         }
-        let needed: BTreeSet<_> = self.counts.iter().copied().collect();
+        let needed: BTreeSet<_> = self.counts.iter().copied().collect_set();
         if self.draws.len() > needed.len() + SPARE_DRAWS {
             self.draws.clear();
             Pool::all().for_each(|pool| self.kernel.flush_chain(&pool.name("draw")));

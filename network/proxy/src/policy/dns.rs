@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
+use base::order::CollectOrdered;
 use client::Cache;
 use client::cache::Config as Selectors;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -45,7 +46,7 @@ impl Dns {
             let port = port_number(slice.ports.iter().find(|one| &*one.name == "dns")?.port)?;
             let all: Vec<IpAddr> =
                 addresses(slice.endpoints.iter().flat_map(|one| one.addresses.iter()));
-            Some(BTreeSet::from_iter(all.into_iter().map(|ip| SocketAddr::new(ip, port))))
+            Some(all.into_iter().map(|ip| SocketAddr::new(ip, port)).collect_set())
         });
         Self(sockets.unwrap_or_default())
     }
@@ -59,7 +60,7 @@ impl Dns {
 
     /// The sockets that the `ports` of a rule mean, at the addresses that it is for.
     pub fn ports(&self, ports: &[views::Port], is_for: impl Fn(IpAddr) -> bool) -> Vec<Port> {
-        let sockets = BTreeSet::from_iter(self.0.iter().copied().filter(|one| is_for(one.ip())));
+        let sockets = self.0.iter().copied().filter(|one| is_for(one.ip())).collect_set();
         let meant = PORTS.into_iter().filter(|(name, wanted)| {
             !sockets.is_empty()
                 && (ports.is_empty() || ports.iter().any(|port| means(port, name, *wanted)))

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::Cache;
 use client::light::{Container, Namespace, Pod, PodSpec, PodStatus};
 use client::placement::label_selector;
@@ -55,7 +56,7 @@ impl World<'_> {
         let mut chain = Chain::closed(direction, self.ranges.clone());
         let is_here = |address: &IpAddr| within(&self.ranges, *address);
         let name_servers: Addresses =
-            self.dns.0.iter().map(SocketAddr::ip).filter(is_here).collect();
+            self.dns.0.iter().map(SocketAddr::ip).filter(is_here).collect_set();
         // Of all nodes: a CNI plug-in may give addresses of this node's range to others.
         chain.known.extend(self.attached().flat_map(ips).filter(is_here));
         chain.known.extend(&name_servers);
@@ -217,7 +218,7 @@ impl World<'_> {
                     let number = port_number(named?.container_port)?;
                     Some(ips(pod).into_iter().map(move |ip| SocketAddr::new(ip, number)))
                 });
-                Port::Named(wanted, servers.flatten().collect())
+                Port::Named(wanted, servers.flatten().collect_set())
             }
             Some(IntOrString::Int(number)) => {
                 let first = port_number(*number)?;
@@ -237,7 +238,7 @@ fn ips(pod: &Pod) -> Vec<IpAddr> {
 }
 
 fn addresses_of(pods: &[&Pod]) -> Addresses {
-    pods.iter().flat_map(|pod| ips(pod)).collect()
+    pods.iter().flat_map(|pod| ips(pod)).collect_set()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Connections to the API: in process, by a kubeconfig, or by a pod's service account.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
@@ -22,7 +22,7 @@ pub enum Clusters {
     /// The cluster of this process.
     Own(Arc<Cluster>),
     /// By the path of their kubeconfig, while a chain uses them.
-    Remote(Mutex<BTreeMap<Option<String>, Weak<Cluster>>>),
+    Remote(Mutex<HashMap<Option<String>, Weak<Cluster>>>),
 }
 
 impl Clusters {

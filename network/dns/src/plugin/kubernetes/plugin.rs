@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::Order;
 use http_server::LogLimit;
 
 use super::lookup::Lookup;
@@ -35,7 +36,7 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
     let serial = jiff::Timestamp::now().as_second() as u32;
     let zones = lookup.options.zones.0.iter().map(|name| Zone::new(name, &lookup, &own, serial));
     let mut zones = zones.collect::<Result<Vec<_>, _>>().map_err(fault)?;
-    zones.sort_unstable_by_key(|zone| std::cmp::Reverse(zone.name.as_str().len()));
+    zones.order_by_key(|zone| std::cmp::Reverse(zone.name.as_str().len()));
     setup.add(Kubernetes { lookup, zones, log: LogLimit::default() });
     Ok(())
 }

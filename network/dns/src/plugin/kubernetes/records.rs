@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
+
 use super::lookup::{Lookup, Node, Target};
 use super::object::Named;
 use crate::plugin::Query;
@@ -142,7 +144,7 @@ impl Zone {
                     service.addresses().collect(),
                 )
             })
-            .collect();
+            .collect_set();
         if servers.is_empty() {
             servers.insert((SERVER.to_owned(), self.own.clone()));
         }
