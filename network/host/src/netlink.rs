@@ -70,7 +70,16 @@ impl Message {
 
     fn attribute(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
         let start = self.0.len();
-        let Self(mut bytes) = fill(self.raw(&[0; 2]).raw(&kind.to_ne_bytes()));
+        fill(self.begin_attribute(kind)).end_attribute(start)
+    }
+
+    fn begin_attribute(self, kind: u16) -> Self {
+        self.raw(&[0; 2]).raw(&kind.to_ne_bytes())
+    }
+
+    /// Fills in the length of the attribute at the offset `start`, and pads its value.
+    fn end_attribute(self, start: usize) -> Self {
+        let Self(mut bytes) = self;
         let length = u16::try_from(bytes.len() - start).expect("callers split long lists");
         bytes[start..start + 2].copy_from_slice(&length.to_ne_bytes());
         bytes.resize(bytes.len().next_multiple_of(4), 0);

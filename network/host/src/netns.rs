@@ -143,10 +143,19 @@ pub(crate) fn on_thread<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    std::thread::Builder::new()
-        .name("netns".to_owned())
-        .spawn(work)
-        .map_err(Error::io("start a thread for", name))?
-        .join()
-        .map_err(|_| Error::WorkerLost { name: name.to_owned() })?
+    let mut result = None;
+    run_on_thread(name, Box::new(|| result = Some(work())))?;
+    result.expect("the thread has ended without a panic")
+}
+
+/// Not generic, so that the code which starts a thread is compiled once.
+fn run_on_thread(name: &str, work: Box<dyn FnOnce() + Send + '_>) -> Result<(), Error> {
+    std::thread::scope(|scope| {
+        std::thread::Builder::new()
+            .name("netns".to_owned())
+            .spawn_scoped(scope, work)
+            .map_err(Error::io("start a thread for", name))?
+            .join()
+            .map_err(|_| Error::WorkerLost { name: name.to_owned() })
+    })
 }

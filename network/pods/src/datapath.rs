@@ -111,7 +111,7 @@ impl<'a> Datapath<'a> {
             drop(former);
             Admission::start(&names, &traffic).map(|admission| (traffic, admission))
         };
-        self.admitted = Some(tokio::task::spawn_blocking(replace).await??);
+        self.admitted = Some(base::task::spawn_blocking(replace).await??);
         Ok(())
     }
 

@@ -134,7 +134,7 @@ impl Health {
         });
         let stop = CancellationToken::new();
         let (ended, served) = (stop.clone().drop_guard(), stop.clone());
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let _ended = ended; // Has the next sync open it again.
             http_listener::serve(listener, Security::Plain, LIMITS, handler, served).await;
         });

@@ -12,7 +12,7 @@ const MAX_OUTPUT: usize = 600;
 pub async fn on_node<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    let done = tokio::task::spawn_blocking(|| network::node_netns::open(|| Ok(work()))).await;
+    let done = base::task::spawn_blocking(|| network::node_netns::open(|| Ok(work()))).await;
     let done = done.unwrap_or_else(|error| Err(io::Error::other(error)));
     done.map_err(Error::io("work in the node's network"))?
 }

@@ -57,7 +57,7 @@ impl Errors {
                 if summary.shows_first {
                     summary.log(&line());
                 }
-                tokio::spawn(summary.clone().end_period());
+                base::task::spawn(summary.clone().end_period());
             }
         } else if let Some(suppressed) = self.limit.allows(&failure.to_string()) {
             tracing::warn!(suppressed, "{}", line());

@@ -57,7 +57,11 @@ impl Plugin for Loop {
                 let name = self.probe.clone();
                 let question = Question { name: name.clone(), kind: Type::HINFO, class: Class::IN };
                 // Ends with the timeout of `forward`.
-                tokio::spawn(next.detach(Query { name, question, ..query.clone() }));
+                base::task::spawn_for_result(next.detach(Query {
+                    name,
+                    question,
+                    ..query.clone()
+                }));
             }
             State::Probed => {}
         }

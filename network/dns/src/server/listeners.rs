@@ -9,6 +9,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use base::order::CollectOrdered;
 use base::task::catch_panic;
+use futures::FutureExt;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
@@ -71,13 +72,14 @@ impl Current {
     ) {
         let (address, failed) = (self.address, self.shared.failed.clone());
         let retired = self.retired().clone();
-        self.shared.tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
+        let serving = stop.clone().run_until_cancelled_owned(async move {
             let panic = catch_panic(serve).await.err();
             if panic.is_some() || !retired.is_cancelled() {
                 tracing::error!(?panic, "the DNS listener on {address} has ended");
                 failed.cancel();
             }
-        }));
+        });
+        base::task::spawn(self.shared.tasks.track_future(serving.map(drop)));
     }
 }
 
@@ -174,7 +176,7 @@ impl Listener {
             current.supervise(udp::serve(udp, current.clone()), &stop);
             current.supervise(tcp::serve(tcp, current.clone()), &stop);
         } else {
-            tokio::spawn(pages::serve(tcp, current, stop.clone()));
+            base::task::spawn(pages::serve(tcp, current, stop.clone()));
         }
         Self { address, _stop: stop.drop_guard(), _offered: offered }
     }

@@ -76,7 +76,7 @@ impl Speaker {
             && !self.callers.borrow().is_empty()
         {
             let accept = accept(local.listen().map_err(Error::Listen)?, self.callers.subscribe());
-            self.listener = Some(AbortOnDropHandle::new(tokio::spawn(accept)));
+            self.listener = Some(AbortOnDropHandle::new(base::task::spawn(accept)));
         }
         Ok(plan)
     }
@@ -126,7 +126,7 @@ impl Speaker {
             changed.notify_one();
         };
         let changed = self.changed.clone();
-        let task = tokio::spawn(async move {
+        let task = base::task::spawn(async move {
             // The next round starts a session anew that has panicked.
             if catch_panic(async move { tokio::join!(session.keep(incoming), settle) })
                 .await

@@ -93,12 +93,8 @@ impl Doors {
         let listener = TcpListener::from_std(socket.try_clone()?.into())?;
         let (port, retired) = (listener.local_addr()?.port(), self.handover.retired.child_token());
         let listener = Listener::Shared(listener, retired.clone());
-        self.serving.spawn(serve(
-            self.forwarder.clone(),
-            door.clone(),
-            listener,
-            self.stop.clone(),
-        ));
+        let serving = serve(self.forwarder.clone(), door.clone(), listener, self.stop.clone());
+        base::task::spawn(self.serving.track_future(serving));
         Ok(Open { port, _socket: socket, _retire: retired.drop_guard() })
     }
 }

@@ -189,7 +189,7 @@ async fn build(
     config: Arc<Config>,
     objects: Arc<Objects>,
 ) -> Option<(Built, Builder)> {
-    match tokio::task::spawn_blocking(move || (builder.build(&config, &objects), builder)).await {
+    match base::task::spawn_blocking(move || (builder.build(&config, &objects), builder)).await {
         Ok(outcome) => Some(outcome),
         Err(error) => std::panic::resume_unwind(error.try_into_panic().ok()?),
     }

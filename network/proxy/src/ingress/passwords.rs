@@ -176,7 +176,7 @@ impl Checker {
         }
         let turn = self.turns.clone().acquire_owned().await.expect("nobody closes the semaphore");
         // The thread owns the turn, because it goes on when the client leaves.
-        let check = tokio::task::spawn_blocking(move || {
+        let check = base::task::spawn_blocking(move || {
             let _turn = turn;
             Hash::parse(&hash).is_some_and(|hash| hash.is_of(&password))
         });

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsRawFd, OwnedFd};
 
+use base::task::spawn_in;
 use http_server::budget::{Purpose, Room};
 use network::{Protocol, node_netns};
 use nix::sys::socket::{
@@ -108,9 +109,15 @@ impl Listeners {
                 )));
             };
             if is_tcp {
-                tasks.spawn(relay.clone().serve_tcp(TcpListener::from_std(socket.into())?, slot));
+                spawn_in(
+                    &mut tasks,
+                    relay.clone().serve_tcp(TcpListener::from_std(socket.into())?, slot),
+                );
             } else {
-                tasks.spawn(relay.clone().serve_udp(UdpSocket::from_std(socket.into())?, slot));
+                spawn_in(
+                    &mut tasks,
+                    relay.clone().serve_udp(UdpSocket::from_std(socket.into())?, slot),
+                );
             }
         }
         self.open.insert(frontend, (relay, tasks));

@@ -56,7 +56,7 @@ impl Cache {
         if hit.wants_refresh {
             let (cache, query, fresh) = (self.clone(), query.clone(), next.detach(query.clone()));
             // Ends with the timeout of `forward`.
-            tokio::spawn(async move { cache.refresh(&query, fresh.await) });
+            base::task::spawn(async move { _ = cache.refresh(&query, fresh.await) });
         }
         Ok(hit.response)
     }

@@ -69,7 +69,7 @@ impl Upstream {
         // No other probe begins while this one runs.
         *probed = now + TIMEOUT;
         let upstream = self.clone();
-        tokio::spawn(async move {
+        base::task::spawn(async move {
             let question = Question { name: Name::root(), kind: Type::NS, class: Class::IN };
             let request = Message::new(question, flag::RECURSION_DESIRED);
             if upstream.ask(request, Transport::Udp).await.is_err() {
