@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use base::order::{CollectOrdered, Order};
+use base::task::BoxFuture;
 
 use crate::link::Netlink;
 use crate::nftables::{self, Family};
@@ -43,7 +44,11 @@ pub async fn leftovers(names: &Names) -> Result<Leftovers, Error> {
 
 /// Removes a cluster's interfaces, namespaces and rules. Goes on past a failure and returns the
 /// first. Idempotent.
-pub async fn cleanup(names: &Names) -> Result<(), Error> {
+pub fn cleanup(names: &Names) -> BoxFuture<'_, Result<(), Error>> {
+    Box::pin(remove_network(names))
+}
+
+async fn remove_network(names: &Names) -> Result<(), Error> {
     let found = leftovers(names).await?;
     let netlink = Netlink::open()?;
     let mut first_failure = Ok(());

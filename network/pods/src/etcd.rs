@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use ipnet::Ipv4Net;
 use network::cidr::overlaps;
 use network::ipv6;
@@ -37,7 +38,16 @@ struct Keys<'a> {
 }
 
 /// Runs until `cancel`.
-pub async fn run(config: Config, store: &dyn Store, prefix: &str, cancel: CancellationToken) {
+pub fn run<'a>(
+    config: Config,
+    store: &'a dyn Store,
+    prefix: &'a str,
+    cancel: CancellationToken,
+) -> BoxFuture<'a, ()> {
+    Box::pin(run_agent(config, store, prefix, cancel))
+}
+
+async fn run_agent(config: Config, store: &dyn Store, prefix: &str, cancel: CancellationToken) {
     let (prefix, changed) =
         (&format!("{}/", prefix.trim_end_matches('/')), Arc::new(Notify::new()));
     let previous = SubnetEnv::parse(&base::textfile::read(&config.subnet_file).unwrap_or_default());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::order::Order;
+use base::task::BoxFuture;
 use client::cache::Config as Selection;
 use client::light::{ConfigMap, Node};
 use client::{Cache, Delta};
@@ -51,7 +52,11 @@ struct Nodes<'a> {
 }
 
 /// Runs until `cancel`.
-pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
+pub fn run(config: Config, cluster: Cluster, cancel: CancellationToken) -> BoxFuture<'static, ()> {
+    Box::pin(run_agent(config, cluster, cancel))
+}
+
+async fn run_agent(config: Config, cluster: Cluster, cancel: CancellationToken) {
     // Its caches end with this call, also after a panic.
     let cancel = cancel.child_token();
     let _caches = cancel.clone().drop_guard();

@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::backoff::{Backoff, Bounds};
 use client::cache::Config as Selectors;
 use client::light::Node;
@@ -81,13 +82,17 @@ impl Firewalls {
 
 /// Serves the cluster's Services on this node until `stop`. The rules stay, so that traffic flows
 /// during a restart.
-pub async fn run(options: Options, stop: CancellationToken) {
-    serve(options, Health::default(), stop).await;
+pub fn run(options: Options, stop: CancellationToken) -> BoxFuture<'static, ()> {
+    Box::pin(serve(options, Health::default(), stop))
 }
 
 /// As [`run`], but the caller serves the health port and the metrics port.
-pub async fn run_with_pages(options: Options, pages: Pages, stop: CancellationToken) {
-    serve(options, pages.into(), stop).await;
+pub fn run_with_pages(
+    options: Options,
+    pages: Pages,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(serve(options, pages.into(), stop))
 }
 
 async fn serve(options: Options, health: Health, stop: CancellationToken) {

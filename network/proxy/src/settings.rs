@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use base::order::Order;
+use base::task::BoxFuture;
 use client::light::Node;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use kube::api::{Api, ListParams};
@@ -66,22 +67,26 @@ impl Embedding {
     }
 
     /// With the ranges of the ServiceCIDR `kubernetes`, if this user may read one. Waits for the API.
-    pub async fn with_service_ranges(mut self, client: &kube::Client) -> Self {
-        // It is listed, because kube-proxy's role may not get it.
-        let own = ListParams::default().fields("metadata.name=kubernetes");
-        let ranges = loop {
-            match Api::<ServiceCidr>::all(client.clone()).list(&own).await {
-                Ok(mut found) => break found.items.pop().unwrap_or_default().spec.cidrs,
-                Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return self,
-                Err(error) => {
-                    tracing::debug!(%error, "cannot list ServiceCIDRs yet");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+    pub fn with_service_ranges(mut self, client: &kube::Client) -> BoxFuture<'_, Self> {
+        Box::pin(async move {
+            // It is listed, because kube-proxy's role may not get it.
+            let own = ListParams::default().fields("metadata.name=kubernetes");
+            let ranges = loop {
+                match Api::<ServiceCidr>::all(client.clone()).list(&own).await {
+                    Ok(mut found) => break found.items.pop().unwrap_or_default().spec.cidrs,
+                    Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {
+                        return self;
+                    }
+                    Err(error) => {
+                        tracing::debug!(%error, "cannot list ServiceCIDRs yet");
+                        tokio::time::sleep(RETRY_PAUSE).await;
+                    }
                 }
-            }
-        };
-        self.service_range = addresses(&ranges).pop().unwrap_or(self.service_range);
-        self.ipv6_service_range = addresses(&ranges).pop().or(self.ipv6_service_range);
-        self
+            };
+            self.service_range = addresses(&ranges).pop().unwrap_or(self.service_range);
+            self.ipv6_service_range = addresses(&ranges).pop().or(self.ipv6_service_range);
+            self
+        })
     }
 
     pub(crate) fn further_nodes(&self) -> Vec<String> {

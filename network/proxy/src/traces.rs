@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use base::order::CollectOrdered;
+use base::task::BoxFuture;
 use ipnet::IpNet;
 use network::{Names, nftables};
 
@@ -31,14 +32,16 @@ pub fn remove_all(excluded: Vec<IpNet>) -> Result<(), Error> {
 
 /// Removes the rules of a cluster that has stopped or was killed, before its bridge goes. Those of network
 /// policies stay as long as its pods.
-pub async fn remove_leftovers(names: &Names) -> Result<(), Error> {
-    let names = names.clone();
-    program::on_node(move || {
-        let mut traces = Traces::of_cluster(&names)?;
-        traces.modes.insert(Mode::Nftables); // Known by its name, even without the bridge.
-        traces.remove_except(None)
+pub fn remove_leftovers(names: &Names) -> BoxFuture<'_, Result<(), Error>> {
+    Box::pin(async move {
+        let names = names.clone();
+        program::on_node(move || {
+            let mut traces = Traces::of_cluster(&names)?;
+            traces.modes.insert(Mode::Nftables); // Known by its name, even without the bridge.
+            traces.remove_except(None)
+        })
+        .await
     })
-    .await
 }
 
 impl Traces {

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::Cache;
 use client::cache::Config as Selectors;
 use tokio::sync::Notify;
@@ -34,23 +35,25 @@ pub struct AddOns {
 }
 
 /// Runs until `stop`.
-pub async fn report(
+pub fn report(
     client: kube::Client,
     notices: Notices,
     add_ons: AddOns,
     stop: CancellationToken,
-) {
-    // Its caches end with this call, also after a panic.
-    let stop = stop.child_token();
-    let _caches = stop.clone().drop_guard();
-    let both = async {
-        tokio::join!(ingresses(&client, &notices, add_ons.has_ingress, &stop), async {
-            if !add_ons.has_pool {
-                services(&client, &notices, &stop).await;
-            }
-        })
-    };
-    stop.run_until_cancelled(both).await;
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        // Its caches end with this call, also after a panic.
+        let stop = stop.child_token();
+        let _caches = stop.clone().drop_guard();
+        let both = async {
+            tokio::join!(ingresses(&client, &notices, add_ons.has_ingress, &stop), async {
+                if !add_ons.has_pool {
+                    services(&client, &notices, &stop).await;
+                }
+            })
+        };
+        stop.run_until_cancelled(both).await;
+    })
 }
 
 /// For simulated pods, which no add-on serves. Runs until `stop`.

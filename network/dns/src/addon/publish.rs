@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::Cache;
 use client::backoff::{Backoff, Bounds};
 use client::light::ConfigMap;
@@ -44,7 +45,15 @@ struct Publisher {
 
 /// Never returns. `server` is this node's, and the endpoints stay as they are while it is `None`. `is_published`
 /// is true while the Service leads to the servers.
-pub async fn publish(
+pub fn publish(
+    config: Publication,
+    server: watch::Receiver<Option<State>>,
+    is_published: &watch::Sender<bool>,
+) -> BoxFuture<'_, ()> {
+    Box::pin(keep_published(config, server, is_published))
+}
+
+async fn keep_published(
     config: Publication,
     mut server: watch::Receiver<Option<State>>,
     is_published: &watch::Sender<bool>,

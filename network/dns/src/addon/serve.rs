@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use base::task::BoxFuture;
 use client::light::ConfigMap;
 use client::{Cache, EventRecorder, EventType};
 use kube::{Client, Resource};
@@ -61,7 +62,14 @@ struct Addon {
 }
 
 /// Serves until `cancel`, or until it is retired. No socket is read before all caches are filled.
-pub async fn serve(config: Config, cancel: CancellationToken) -> Result<(), ListenerEnded> {
+pub fn serve(
+    config: Config,
+    cancel: CancellationToken,
+) -> BoxFuture<'static, Result<(), ListenerEnded>> {
+    Box::pin(run_addon(config, cancel))
+}
+
+async fn run_addon(config: Config, cancel: CancellationToken) -> Result<(), ListenerEnded> {
     // Its caches end with this call, also after a panic.
     let cancel = cancel.child_token();
     let _caches = cancel.clone().drop_guard();

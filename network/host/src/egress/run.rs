@@ -5,7 +5,7 @@ use std::net::SocketAddrV4;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use base::task::catch_panic;
+use base::task::{BoxFuture, catch_panic};
 use ipnet::Ipv4Net;
 use nix::unistd::{SysconfVar, sysconf};
 use tokio::net::TcpListener;
@@ -29,27 +29,29 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Lets the pods or nodes of a separate namespace ([`crate::node_netns`]) reach what the user reaches, but for the host's
 /// loopback and the rest of their own range `cluster`. Serves until the process ends.
-pub async fn start(cluster: Ipv4Net) -> Result<(), Error> {
-    transparent::reserve(cluster);
-    transparent::reserve(RANGE);
-    let sockets = link::create()?;
-    let spawn = || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let opened = {
-            let _context = runtime.enter();
-            Egress::open(sockets, cluster)
+pub fn start(cluster: Ipv4Net) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        transparent::reserve(cluster);
+        transparent::reserve(RANGE);
+        let sockets = link::create()?;
+        let spawn = || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            let opened = {
+                let _context = runtime.enter();
+                Egress::open(sockets, cluster)
+            };
+            let egress = match opened {
+                Ok(egress) => egress,
+                Err(error) => {
+                    runtime.shutdown_background(); // A drop would block the caller's runtime.
+                    return Err(error);
+                }
+            };
+            let thread = std::thread::Builder::new().name("egress".to_owned());
+            thread.spawn(move || runtime.block_on(egress.run())).map(drop)
         };
-        let egress = match opened {
-            Ok(egress) => egress,
-            Err(error) => {
-                runtime.shutdown_background(); // A drop would block the caller's runtime.
-                return Err(error);
-            }
-        };
-        let thread = std::thread::Builder::new().name("egress".to_owned());
-        thread.spawn(move || runtime.block_on(egress.run())).map(drop)
-    };
-    spawn().map_err(Error::io("start", "the relay of pods' connections"))
+        spawn().map_err(Error::io("start", "the relay of pods' connections"))
+    })
 }
 
 struct Egress {

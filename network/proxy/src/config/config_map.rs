@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::task::BoxFuture;
 use client::{Cache, light};
 use findings::{Findings, Ignored, Refusals};
 use serde_json::json;
@@ -47,15 +48,21 @@ impl ConfigMap {
     }
 
     /// Waits until the ConfigMap is read or known to be missing. Does not return after `stop`.
-    pub async fn open(client: &kube::Client, notices: Notices, stop: &CancellationToken) -> Self {
-        let api = kube::Api::<light::ConfigMap>::namespaced(client.clone(), "kube-system");
-        let own = client::cache::Config::fields("metadata.name=kube-proxy");
-        let changed = Arc::default();
-        let cache = waking(Cache::start(api, own, stop.clone()), &changed);
-        cache.synced().await;
-        let first = cache.list().pop().and_then(|object| read(&object).ok());
-        let config = first.map(|(config, _)| config).unwrap_or_default();
-        Self { cache, changed, notices, config: watch::Sender::new(config) }
+    pub fn open<'a>(
+        client: &'a kube::Client,
+        notices: Notices,
+        stop: &'a CancellationToken,
+    ) -> BoxFuture<'a, Self> {
+        Box::pin(async move {
+            let api = kube::Api::<light::ConfigMap>::namespaced(client.clone(), "kube-system");
+            let own = client::cache::Config::fields("metadata.name=kube-proxy");
+            let changed = Arc::default();
+            let cache = waking(Cache::start(api, own, stop.clone()), &changed);
+            cache.synced().await;
+            let first = cache.list().pop().and_then(|object| read(&object).ok());
+            let config = first.map(|(config, _)| config).unwrap_or_default();
+            Self { cache, changed, notices, config: watch::Sender::new(config) }
+        })
     }
 
     pub fn subscribe(&self) -> watch::Receiver<Config> {

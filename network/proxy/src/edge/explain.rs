@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use base::task::BoxFuture;
 use client::ObjectKey;
 use client::light::Pod;
 use http::header::HOST;
@@ -67,7 +68,14 @@ pub(crate) struct Inquiry<'a> {
 
 /// `request` has a whole URL. That names the server, and a `Host` header the site, also for TLS. It waits until the
 /// user may list all that the controller reads.
-pub async fn explain(
+pub fn explain(
+    client: &kube::Client,
+    request: http::Request<()>,
+) -> BoxFuture<'_, kube::Result<Explanation>> {
+    Box::pin(trace_request(client, request))
+}
+
+async fn trace_request(
     client: &kube::Client,
     mut request: http::Request<()>,
 ) -> kube::Result<Explanation> {

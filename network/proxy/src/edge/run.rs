@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::ObjectKey;
 use network::handover::Handover;
 use tokio::sync::watch;
@@ -43,7 +44,17 @@ struct Controller {
 
 /// Serves until `stop`, or until it is retired and its clients have finished. `handover` has the sockets of the
 /// node's ports. No connection is accepted before the routes and the policies are complete.
-pub async fn run(
+pub fn run(
+    (client, notices): (kube::Client, Notices),
+    config: Config,
+    handover: Handover,
+    (gate, origins): (Gate, Option<Origins>),
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(run_controller((client, notices), config, handover, (gate, origins), stop))
+}
+
+async fn run_controller(
     (client, notices): (kube::Client, Notices),
     config: Config,
     handover: Handover,

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use base::task::BoxFuture;
 use client::ObjectKey;
 use kube::api::ListParams;
 use kube::{Api, Resource};
@@ -42,15 +43,17 @@ pub fn is_our_slice(slice: &EndpointSlice) -> bool {
 }
 
 /// For a server that serves no Gateways: removes the endpoints that it had when it did.
-pub async fn withdraw(client: &kube::Client, node: &str) -> kube::Result<()> {
-    let ours = ListParams::default().labels(&format!("{}={}", MANAGED_BY.0, MANAGED_BY.1));
-    for slice in Api::<EndpointSlice>::all(client.clone()).list(&ours).await? {
-        if server_of(&slice) == node {
-            let api = Api::<EndpointSlice>::namespaced(client.clone(), namespace(&slice));
-            api.delete(name(&slice), &Default::default()).await?;
+pub fn withdraw<'a>(client: &'a kube::Client, node: &'a str) -> BoxFuture<'a, kube::Result<()>> {
+    Box::pin(async move {
+        let ours = ListParams::default().labels(&format!("{}={}", MANAGED_BY.0, MANAGED_BY.1));
+        for slice in Api::<EndpointSlice>::all(client.clone()).list(&ours).await? {
+            if server_of(&slice) == node {
+                let api = Api::<EndpointSlice>::namespaced(client.clone(), namespace(&slice));
+                api.delete(name(&slice), &Default::default()).await?;
+            }
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 pub fn belongs_to(service: &Service, gateway: &Gateway) -> bool {

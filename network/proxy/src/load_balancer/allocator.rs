@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::Cache;
 use client::cache::Config as Selectors;
 use serde_json::{Value, json};
@@ -23,7 +24,21 @@ const CONDITION: &str = "coracle.io/AddressFromPool";
 pub(super) const ON_NODES: &str = "coracle.io/AddressesOfNodes";
 
 /// Serves the Services without a `loadBalancerClass` until `stop`.
-pub async fn allocate(client: kube::Client, notices: Notices, pool: Pool, stop: CancellationToken) {
+pub fn allocate(
+    client: kube::Client,
+    notices: Notices,
+    pool: Pool,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(run_allocator(client, notices, pool, stop))
+}
+
+async fn run_allocator(
+    client: kube::Client,
+    notices: Notices,
+    pool: Pool,
+    stop: CancellationToken,
+) {
     // Its caches end with this call, also after a panic.
     let stop = stop.child_token();
     let _caches = stop.clone().drop_guard();

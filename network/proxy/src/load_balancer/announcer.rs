@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::order::CollectOrdered;
+use base::task::BoxFuture;
 use client::cache::Config as Selectors;
 use client::light::Node;
 use client::{Cache, ObjectKey};
@@ -73,7 +74,17 @@ struct Announcer<'a> {
 
 /// Runs until `stop`, or until it is retired, which leaves the addresses to the successor. Without an address from
 /// the pool it watches Services of that type, and nothing else.
-pub async fn announce(
+pub fn announce(
+    client: kube::Client,
+    notices: Notices,
+    bridge: String,
+    tenure: Tenure,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(run_announcer(client, notices, bridge, tenure, stop))
+}
+
+async fn run_announcer(
     client: kube::Client,
     notices: Notices,
     bridge: String,

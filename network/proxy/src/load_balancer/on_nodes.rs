@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use base::order::CollectOrdered;
+use base::task::BoxFuture;
 use client::Cache;
 use client::cache::Config as Selectors;
 use client::light::Node;
@@ -40,7 +41,16 @@ const OF_HOSTS: [(&str, u16); 8] = [
 pub type Reserved = Vec<(u16, &'static str)>;
 
 /// Serves the Services without a `loadBalancerClass` until `stop`.
-pub async fn allocate_on_nodes(
+pub fn allocate_on_nodes(
+    client: kube::Client,
+    notices: Notices,
+    reserved: Reserved,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(run_allocator(client, notices, reserved, stop))
+}
+
+async fn run_allocator(
     client: kube::Client,
     notices: Notices,
     reserved: Reserved,
@@ -88,21 +98,23 @@ pub async fn allocate_on_nodes(
 }
 
 /// Takes back the addresses that an earlier start has given, which the proxies would go on serving.
-pub async fn release_nodes(client: kube::Client, stop: CancellationToken) {
-    let caches = stop.child_token().drop_guard();
-    let services = watch(&client, &Arc::default(), caches.token());
-    let release = async {
-        services.synced().await;
-        // Once each: another server may still give them.
-        for key in services.list().iter().map(|one| client::ObjectKey::of(&**one)) {
-            while let Some(service) = services.get(&key).filter(|one| is_on_nodes(one))
-                && !publish(&client, &service, ON_NODES, &[]).await
-            {
-                tokio::time::sleep(RETRY_PAUSE).await;
+pub fn release_nodes(client: kube::Client, stop: CancellationToken) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let caches = stop.child_token().drop_guard();
+        let services = watch(&client, &Arc::default(), caches.token());
+        let release = async {
+            services.synced().await;
+            // Once each: another server may still give them.
+            for key in services.list().iter().map(|one| client::ObjectKey::of(&**one)) {
+                while let Some(service) = services.get(&key).filter(|one| is_on_nodes(one))
+                    && !publish(&client, &service, ON_NODES, &[]).await
+                {
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
             }
-        }
-    };
-    stop.run_until_cancelled(release).await;
+        };
+        stop.run_until_cancelled(release).await;
+    })
 }
 
 /// The addresses of each Service. Of two that want a port of a node, the older has it.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use client::Cache;
 use client::cache::Config as Selectors;
 use client::light::{Namespace, Pod};
@@ -46,7 +47,16 @@ struct Enforcer {
 /// Enforces the cluster's policies until `stop`. The table stays: pods may outlive this process.
 ///
 /// Coracle's API answers a node's lists of pods and namespaces with labels, addresses and named ports only.
-pub async fn run(
+pub fn run(
+    client: kube::Client,
+    notices: Notices,
+    cluster: Embedding,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(enforce_policies(client, notices, cluster, stop))
+}
+
+async fn enforce_policies(
     client: kube::Client,
     notices: Notices,
     cluster: Embedding,

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use base::file::{self, Survives};
+use base::task::BoxFuture;
 use kube::api::{Api, ListParams};
 use tokio::time::timeout;
 
@@ -18,7 +19,11 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Closes all addresses of this node's pods if the cluster has a policy, until [`super::run`] writes the
 /// rules. A table of the former process stays as it is. To be awaited before the kubelet starts.
-pub async fn close_ahead(client: kube::Client, cluster: &Embedding) {
+pub fn close_ahead(client: kube::Client, cluster: &Embedding) -> BoxFuture<'_, ()> {
+    Box::pin(close_if_needed(client, cluster))
+}
+
+async fn close_if_needed(client: kube::Client, cluster: &Embedding) {
     let (api, first) = (Api::<Policy>::all(client), ListParams::default().limit(1));
     let has_policies = match timeout(ANSWER_TIMEOUT, api.list(&first)).await {
         Ok(Ok(found)) => !found.items.is_empty(),

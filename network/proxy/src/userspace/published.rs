@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
+use base::task::BoxFuture;
 use http_server::budget::{Purpose, Room};
 use network::{Protocol, node_netns, transparent};
 use tokio::net::{TcpListener, UdpSocket};
@@ -39,30 +40,34 @@ impl Published {
     }
 
     /// Relays to `target` in the pods' network until it is dropped. The target sees the client's address.
-    pub async fn serve(self, target: SocketAddr) -> io::Result<()> {
-        let mut balancer = Balancer::new(route(&[target.ip()], target.port()), None);
-        // While no pod has the target, it may be this very socket.
-        balancer.refused = Some(target.ip());
-        if self.namespace.is_none() && !node_netns::is_separate() {
-            transparent::ignore_relays(&self.socket)?;
-            return self.relay(balancer, |_| transparent::maintain()).await;
-        }
-        self.relay(balancer, |_| async {}).await
+    pub fn serve(self, target: SocketAddr) -> BoxFuture<'static, io::Result<()>> {
+        Box::pin(async move {
+            let mut balancer = Balancer::new(route(&[target.ip()], target.port()), None);
+            // While no pod has the target, it may be this very socket.
+            balancer.refused = Some(target.ip());
+            if self.namespace.is_none() && !node_netns::is_separate() {
+                transparent::ignore_relays(&self.socket)?;
+                return self.relay(balancer, |_| transparent::maintain()).await;
+            }
+            self.relay(balancer, |_| async {}).await
+        })
     }
 
     /// Relays each new client to `port` of one of the present `hosts`, in turn.
-    pub async fn serve_among(
+    pub fn serve_among(
         self,
         mut hosts: watch::Receiver<Vec<IpAddr>>,
         port: u16,
-    ) -> io::Result<()> {
-        let balancer = Balancer::new(route(&hosts.borrow_and_update(), port), None);
-        let follow = move |relay: Relay| async move {
-            while hosts.changed().await.is_ok() {
-                relay.balancer().route = route(&hosts.borrow_and_update(), port);
-            }
-        };
-        self.relay(balancer, follow).await
+    ) -> BoxFuture<'static, io::Result<()>> {
+        Box::pin(async move {
+            let balancer = Balancer::new(route(&hosts.borrow_and_update(), port), None);
+            let follow = move |relay: Relay| async move {
+                while hosts.changed().await.is_ok() {
+                    relay.balancer().route = route(&hosts.borrow_and_update(), port);
+                }
+            };
+            self.relay(balancer, follow).await
+        })
     }
 
     async fn relay<F: Future<Output = ()>>(
