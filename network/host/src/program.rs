@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, ErrorKind, Read, Seek};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
@@ -15,6 +15,21 @@ const SYSTEM_DIRECTORIES: [&str; 4] = ["/usr/sbin", "/sbin", "/usr/local/sbin", 
 /// Longer than the 25 s after which D-Bus gives up, so that its message comes through.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_PAUSE: Duration = Duration::from_millis(5);
+
+/// A program's unsuccessful exit.
+#[derive(Debug, thiserror::Error)]
+#[error("{name} failed ({status}): {output}")]
+struct Failure {
+    name: String,
+    status: ExitStatus,
+    output: String,
+}
+
+/// The program's output, if this error of [`run`] is an unsuccessful exit.
+pub(crate) fn failure_output(error: &io::Error) -> Option<&str> {
+    let failure: &Failure = error.get_ref()?.downcast_ref()?;
+    Some(&failure.output)
+}
 
 /// Runs a program and returns all that it prints. That is also the error's text if it fails.
 pub(crate) fn run(name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<String> {
@@ -36,10 +51,11 @@ pub(crate) fn run(name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<Str
     output.rewind()?;
     output.read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
-    match status.success() {
-        true => Ok(text.into_owned()),
-        false => Err(io::Error::other(format!("{name} failed ({status}): {}", text.trim()))),
+    if status.success() {
+        return Ok(text.into_owned());
     }
+    let output = text.trim().to_owned();
+    Err(io::Error::other(Failure { name: name.to_owned(), status, output }))
 }
 
 /// The first executable of this name on `path`, else in a system directory. Relative entries of

@@ -156,7 +156,8 @@ fn change(verb: &str, settings: &[Setting]) -> io::Result<String> {
     // After a reload the settings are gone already.
     let is_gone = |error: &io::Error| {
         let codes = ["UNKNOWN_INTERFACE", "UNKNOWN_SOURCE", "NOT_ENABLED"];
-        verb == "remove" && codes.iter().any(|code| error.to_string().contains(code))
+        let output = program::failure_output(error).unwrap_or_default();
+        verb == "remove" && codes.iter().any(|code| output.contains(code))
     };
     let run = |call: Vec<String>| match program::run(PROGRAM, &call) {
         Err(error) if is_gone(&error) => Ok(String::new()),
