@@ -33,6 +33,11 @@ pub struct NodePort {
 }
 
 impl NodePort {
+    /// The number of the port that stands for `usual`, or `usual` itself if `ports` has none.
+    pub(crate) fn bound_for(ports: &[Self], usual: u16) -> u16 {
+        ports.iter().find(|port| port.usual == usual).map_or(usual, |port| port.bound)
+    }
+
     /// The name of its socket, which passes between releases.
     pub fn socket_name(usual: u16) -> String {
         match usual {
@@ -51,11 +56,6 @@ impl Config {
 
     pub(crate) fn has(&self, address: IpAddr) -> bool {
         address.is_loopback() || [self.address, self.server_address].contains(&address)
-    }
-
-    /// The node's port that stands for this one.
-    pub(crate) fn bound_port(ports: &[NodePort], usual: u16) -> u16 {
-        ports.iter().find(|port| port.usual == usual).map_or(usual, |port| port.bound)
     }
 
     /// The node's port for a listener.

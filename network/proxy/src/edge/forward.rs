@@ -21,7 +21,7 @@ use tokio::sync::watch;
 
 use super::asked::{Asked, redirect};
 use super::backend::Backend;
-use super::config::{Config, NodePort};
+use super::config::NodePort;
 use super::download::{Cutoff, Download};
 use super::external::Unusable;
 use super::headers::{remove_hop_by_hop, rewrite};
@@ -120,11 +120,6 @@ impl Forwarder {
             clients: super::doors::limits().room(),
             heads: WaitingHeads::default(),
         }
-    }
-
-    /// The node's port that stands for this one.
-    pub fn bound_port(&self, usual: u16) -> u16 {
-        Config::bound_port(&self.ports, usual)
     }
 
     pub async fn answer(self: Arc<Self>, request: Request, visit: Arc<Visit>) -> Response {

@@ -23,7 +23,7 @@ use crate::edge::headers::begins_like;
 use crate::edge::refusal::Refusal;
 use crate::edge::transport::Timeouts;
 use crate::edge::visit::Door;
-use crate::edge::{Config, HTTP, HTTPS, NodePort};
+use crate::edge::{HTTP, HTTPS, NodePort};
 use crate::http_listener::Response;
 
 const CLOSED: Refusal = (
@@ -140,7 +140,7 @@ pub fn location(
         (to.scheme.unwrap_or(asked.scheme), to.host.as_deref().unwrap_or(&asked.host.name));
     let listed = to.port.or(to.scheme.map(usual)).unwrap_or(hit.listener.port);
     let port = if to.host.is_none() && matches!(door, Door::Node(_)) {
-        Config::bound_port(of_node, listed)
+        NodePort::bound_for(of_node, listed)
     } else {
         listed
     };

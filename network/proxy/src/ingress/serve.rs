@@ -16,6 +16,7 @@ use crate::edge::forward::{Call, Forwarder, Order};
 use crate::edge::refusal::{AMBIGUOUS, BAD_REQUEST, Refusal, TOO_LONG};
 use crate::edge::table::Found;
 use crate::edge::transport::Way;
+use crate::edge::{HTTPS, NodePort};
 use crate::http_listener::Response;
 
 const CLOSED: Refusal = (
@@ -48,7 +49,7 @@ pub async fn serve(
     let (asked, settings) = (&call.asked, &rule.settings);
     // Before the password is asked for, which would travel in the clear.
     if rule.needs_https && asked.scheme == "http" {
-        let url = asked.over_https(forwarder.bound_port(crate::edge::HTTPS));
+        let url = asked.over_https(NodePort::bound_for(&forwarder.ports, HTTPS));
         return redirect(StatusCode::PERMANENT_REDIRECT, &url);
     }
     let access = settings.access.as_ref().ok_or(CLOSED)?;
