@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use base::metrics::{CONTENT_TYPE, Slis, common_page};
 use client::ObjectKey;
-use http::{StatusCode, Uri};
+use http::{Request, StatusCode, Uri};
 use http_server::budget::Purpose;
 use http_server::{Limits, Security};
+use hyper::body::Incoming;
 use jiff::Timestamp;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -23,7 +24,6 @@ use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::config::Mode;
-use crate::http_listener::{self, Handler, Response};
 use crate::model::HealthCheck;
 use crate::{Notices, Settings};
 
@@ -126,17 +126,16 @@ impl Health {
 
     async fn open(&self, address: SocketAddr) -> std::io::Result<DropGuard> {
         let (listener, state) = (TcpListener::bind(address).await?, self.state.clone());
-        let handler: Handler = Arc::new(move |request, _| {
+        let service = tower::service_fn(move |request: Request<Incoming>| {
             let state = state.lock().unwrap_or_else(PoisonError::into_inner);
-            Box::pin(std::future::ready(
-                state.answer(state.sites.get(&address), request.uri().path()),
-            ))
+            std::future::ready(Ok(state.answer(state.sites.get(&address), request.uri().path())))
         });
         let stop = CancellationToken::new();
         let (ended, served) = (stop.clone().drop_guard(), stop.clone());
         base::task::spawn(async move {
             let _ended = ended; // Has the next sync open it again.
-            http_listener::serve(listener, Security::Plain, LIMITS, handler, served).await;
+            http_server::serve(listener, Security::Plain, LIMITS, move |_| service.clone(), served)
+                .await;
         });
         Ok(stop.drop_guard())
     }

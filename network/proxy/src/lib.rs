@@ -15,7 +15,6 @@ pub mod edge;
 mod error;
 mod gateway;
 mod health;
-mod http_listener;
 mod ingress;
 mod iptables;
 mod ipvs;

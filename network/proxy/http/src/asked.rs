@@ -1,13 +1,12 @@
 //! The URL that a client has asked for.
 
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use http::header::LOCATION;
 use http::{HeaderValue, Method, Request, StatusCode};
 
-use super::host::Host;
-use super::path::{MAX_PATH_BYTES, Path};
-use super::refusal::{BAD_REQUEST, NO_TRACE, Refusal, TOO_LONG};
-use crate::http_listener::Response;
+use crate::host::Host;
+use crate::path::{MAX_PATH_BYTES, Path};
+use crate::refusal::{BAD_REQUEST, NO_TRACE, Refusal, TOO_LONG};
 
 pub struct Asked {
     pub scheme: &'static str,
@@ -33,6 +32,12 @@ impl Asked {
     /// The path and the query.
     pub fn target(&self) -> String {
         self.with_query(self.path.normal.clone())
+    }
+
+    /// The same URL with the scheme `https` and this port.
+    pub fn over_https(&self, port: u16) -> String {
+        let port = if port == 443 { String::new() } else { format!(":{port}") };
+        format!("https://{}{port}{}", self.host.name, self.target())
     }
 
     /// Adds the client's query to a target, which may have one of its own.

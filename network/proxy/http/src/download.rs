@@ -9,8 +9,8 @@ use http_server::budget::Slot;
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use tower::BoxError;
 
-use super::pool::{Link, Place, Pool};
-use super::refusal::Refusal;
+use crate::pool::{Link, Place, Pool};
+use crate::refusal::Refusal;
 
 /// Completes when a request has to end, with the answer for a client that has none yet.
 pub type Cutoff = BoxFuture<'static, Refusal>;
@@ -25,7 +25,7 @@ pub struct Download {
 }
 
 impl Download {
-    pub(super) fn new(body: Incoming, lent: Option<(Link, Pool, Place)>) -> Self {
+    pub(crate) fn new(body: Incoming, lent: Option<(Link, Pool, Place)>) -> Self {
         Self { body, lent, is_complete: false, cutoff: None, slot: None }
     }
 }

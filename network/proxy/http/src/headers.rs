@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, HOST, TRAILER};
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-use super::host::Host;
+use crate::host::Host;
 
 const HOP_BY_HOP: [&str; 7] = [
     "connection",

@@ -3,7 +3,7 @@
 use http::request::Parts;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::refusal::{LARGE_HEADS, Refusal};
+use crate::refusal::{LARGE_HEADS, Refusal};
 
 /// The size of one head, which leaves room for the cookies of single sign-on.
 pub const MAX_HEAD_BYTES: u32 = 64 << 10;

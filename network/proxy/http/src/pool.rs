@@ -16,8 +16,8 @@ use http_server::budget::{Purpose, Room};
 use hyper::client::conn::{http1, http2};
 use tokio::time::Instant;
 
-use super::transport::Way;
-use super::upload::Upload;
+use crate::transport::Way;
+use crate::upload::Upload;
 
 /// With the sweep's period, below the five seconds after which common servers close an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -44,14 +44,14 @@ impl Link {
     /// Leaves the connection to a task, which ends with the present request.
     pub fn detach(self) {
         if let Self::Http1(_, Some(connection)) = self {
-            tokio::spawn(connection);
+            base::task::spawn(connection);
         }
     }
 
     /// A backend may have answered before it has read the whole request.
     fn close(self) {
         if let Self::Http1(_, Some(connection)) = self {
-            tokio::spawn(tokio::time::timeout(CLOSE_TIMEOUT, connection));
+            base::task::spawn(tokio::time::timeout(CLOSE_TIMEOUT, connection).map(drop));
         }
     }
 
@@ -97,11 +97,13 @@ impl Pool {
     }
 
     pub fn put(&self, place: Place, link: Link) {
-        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        if tokio::runtime::Handle::try_current().is_err() {
+            return;
+        }
         let mut idle = self.idle();
         if idle.limit == 0 {
             idle.limit = (Room::most_descriptors(Purpose::Services) / 8).clamp(1, MAX_IDLE);
-            runtime.spawn(sweep(Arc::downgrade(&self.0)));
+            base::task::spawn(sweep(Arc::downgrade(&self.0)));
         }
         if idle.count == idle.limit {
             return link.close();

@@ -1,29 +1,27 @@
 //! One attempt to send a request to one endpoint, in the protocol of its backend.
 
-use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use certs::ServerTrust;
 use futures::FutureExt;
 use http::header::{HOST, TE};
 use http::request::Parts;
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Request, Response, StatusCode, Uri, Version};
-use http_client::{Connector, Proxy, Stream, Versions};
+use http_client::{Connector, Dial, Proxy, Stream, Versions};
 use hyper::body::{Body, Incoming};
-use hyper::client::conn::{TrySendError, http1};
-use hyper_util::rt::TokioIo;
+use hyper::client::conn::{TrySendError, http1, http2};
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::ClientConfig;
-use tokio::net::TcpStream;
 
-use super::backend::Backend;
-use super::download::Download;
-use super::keys::BackendTls;
-use super::pool::{Link, Pool};
-use super::upload::Upload;
+use crate::download::Download;
+use crate::pool::{Link, Pool};
+use crate::tls::BackendTls;
+use crate::upload::Upload;
 
 #[derive(Clone, Copy)]
 pub struct Timeouts {
@@ -87,13 +85,6 @@ pub struct Way {
     pub tls: Option<BackendTls>,
 }
 
-impl Way {
-    pub fn new(scheme: Scheme, backend: &Backend) -> Self {
-        let external = backend.external.as_ref().filter(|_| scheme.has_tls());
-        Self { scheme, server_name: external.map(|it| it.host.as_str().into()), tls: None }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq)]
 pub enum Failure {
     /// No connection came about, so the endpoint has seen nothing.
@@ -120,18 +111,29 @@ pub struct Transport {
     /// Accepts any certificate, as ingress-nginx does: pods have those that they have signed themselves.
     tls: ClientConfig,
     pool: Pool,
-}
-
-impl Default for Transport {
-    fn default() -> Self {
-        let tls = certs::client_config_trusting(ServerTrust::Anyone, None);
-        Self { tls: tls.expect("it has no certificate to refuse"), pool: Pool::default() }
-    }
+    dial: Dial,
 }
 
 impl Transport {
+    /// `dial` opens the TCP connections, and so chooses their network namespace.
+    pub fn new(dial: Dial) -> Self {
+        let tls = certs::client_config_trusting(ServerTrust::Anyone, None);
+        Self { tls: tls.expect("it has no certificate to refuse"), pool: Pool::default(), dial }
+    }
+
     /// `head` needs a `Host` header, and has only the path and the query as its URI.
-    pub async fn send(
+    ///
+    /// The future is boxed, so that hyper's client is compiled with this crate's optimization.
+    pub fn send<'a>(
+        &'a self,
+        peer: Peer<'a>,
+        head: &'a Parts,
+        upload: &'a Upload,
+    ) -> BoxFuture<'a, Result<Response<Download>, Failure>> {
+        Box::pin(self.attempt(peer, head, upload))
+    }
+
+    async fn attempt(
         &self,
         peer: Peer<'_>,
         head: &Parts,
@@ -165,11 +167,14 @@ impl Transport {
     }
 
     async fn open(&self, peer: Peer<'_>) -> Result<Link, Failure> {
+        let stream = TokioIo::new(self.connect(peer).await?);
         if peer.way.scheme.is_http2() {
-            let sender = self.connector(peer).http2(&peer.url()?).await;
-            return sender.map(Link::Http2).map_err(|error| Failure::Unreached.after(&error));
+            let opened = http2::handshake(TokioExecutor::new(), stream).await;
+            let (sender, connection) = opened.map_err(|error| Failure::Unreached.after(&error))?;
+            base::task::spawn(connection.map(log_end));
+            return Ok(Link::Http2(sender));
         }
-        let opened = http1::handshake(TokioIo::new(self.connect(peer).await?)).await;
+        let opened = http1::handshake(stream).await;
         let (sender, connection) = opened.map_err(|error| Failure::Unreached.after(&error))?;
         Ok(Link::Http1(sender, Some(connection.with_upgrades().map(drop).boxed())))
     }
@@ -183,7 +188,7 @@ impl Transport {
     fn connector(&self, Peer { way, connect_timeout, .. }: Peer<'_>) -> Connector {
         let versions = if way.scheme.is_http2() { Versions::Http2 } else { Versions::Http1 };
         let connector = Connector::new(Proxy::Never)
-            .dial(|ip, port| Box::pin(dial(ip, port)))
+            .dial(self.dial)
             .timeout(connect_timeout)
             .tls(way.tls.as_ref().map_or(&self.tls, |tls| &tls.config), versions);
         match &way.server_name {
@@ -228,7 +233,8 @@ async fn exchange(
     .await
 }
 
-/// Connects from the pods' network, which without root is not the process's.
-async fn dial(ip: &str, port: u16) -> io::Result<TcpStream> {
-    crate::userspace::connect(SocketAddr::new(ip.parse().map_err(io::Error::other)?, port)).await
+fn log_end(result: hyper::Result<()>) {
+    if let Err(error) = result {
+        tracing::debug!(%error, "an outgoing connection ended");
+    }
 }

@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::transport::Timeouts;
+use crate::transport::Timeouts;
 
 /// Time for which the rest of an unwanted body is read, as nginx's `lingering_time`.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -81,10 +81,11 @@ impl Drop for State {
     fn drop(&mut self) {
         if !self.is_complete()
             && (self.is_begun || !self.is_awaiting_continue)
-            && let (Some(mut body), Ok(runtime)) = (self.body.take(), Handle::try_current())
+            && let Some(mut body) = self.body.take()
+            && Handle::try_current().is_ok()
         {
             let rest = async move { while let Some(Ok(_)) = body.frame().await {} };
-            runtime.spawn(async move { timeout(LINGER_TIMEOUT, rest).await });
+            base::task::spawn(async move { _ = timeout(LINGER_TIMEOUT, rest).await });
         }
     }
 }

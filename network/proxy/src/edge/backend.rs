@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use base::order::CollectOrdered;
 use client::ObjectKey;
 use network::Protocol;
+use proxy_http::transport::{Scheme, Way};
 use serde_json::json;
 
 use super::destination::Destinations;
@@ -55,6 +56,12 @@ impl Backend {
 
     pub fn set_endpoints(&self, endpoints: &[SocketAddr]) {
         *self.endpoints.lock().unwrap_or_else(PoisonError::into_inner) = endpoints.into();
+    }
+
+    /// The properties of connections to its servers. TLS names an external server by its host.
+    pub fn way(&self, scheme: Scheme) -> Way {
+        let external = self.external.as_ref().filter(|_| scheme.has_tls());
+        Way { scheme, server_name: external.map(|it| it.host.as_str().into()), tls: None }
     }
 
     /// The servers for one request, in the order in which it tries them. Nothing else is dialled.
@@ -234,9 +241,10 @@ fn in_cluster(host: &str) -> Result<Option<ObjectKey>, String> {
 
 #[cfg(test)]
 mod tests {
+    use proxy_http::path::Path;
+
     use super::*;
     use crate::edge::destination::is_routable;
-    use crate::edge::path::Path;
     use crate::ingress::routes::Routes;
     use crate::ingress::routes_test::{ingress, spec};
     use crate::objects::of;

@@ -6,23 +6,23 @@ use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
+use futures::FutureExt;
 use http_server::budget::{Purpose, Room};
 use http_server::{Client, Limits, Listener, Named, Reception, Receptionist, Security};
 use network::Protocol;
 use network::handover::Handover;
 use nix::sys::socket::{setsockopt, sockopt};
+use proxy_http::heads::MAX_HEAD_BYTES;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use super::config::NodePort;
 use super::forward::Forwarder;
-use super::heads::MAX_HEAD_BYTES;
 use super::relay::relay;
 use super::table::Greeter;
 use super::visit::{Door, Visit};
 use crate::gateway::ports::{Family, Mode};
-use crate::http_listener::{Handler, serve_each};
 use crate::model::Frontend;
 
 const KEEPALIVE_SECONDS: u32 = 300;
@@ -115,12 +115,12 @@ pub async fn serve(
 ) {
     let (with, room) = ((forwarder.clone(), door.clone()), forwarder.clients.clone());
     let security = Security::Chosen(Receptionist(Arc::new(move || receive(&with.0, &with.1))));
-    let handler = move |client: &Client| -> Handler {
+    let service = move |client: &Client| {
         let (forwarder, visit) =
             (forwarder.clone(), Arc::new(Visit::new(door.clone(), client.clone())));
-        Arc::new(move |request, _| Box::pin(forwarder.clone().answer(request, visit.clone())))
+        tower::service_fn(move |request| forwarder.clone().answer(request, visit.clone()).map(Ok))
     };
-    serve_each(room, listener, security, limits(), Box::new(handler), stop).await;
+    http_server::serve_within(room, listener, security, limits(), service, stop).await;
 }
 
 fn receive(forwarder: &Arc<Forwarder>, door: &Door) -> Reception {

@@ -1,41 +1,42 @@
 //! One request's way to an endpoint and back. Bodies are streamed.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use futures::future::OptionFuture;
 use http::header::{CONNECTION, UPGRADE};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{HeaderValue, StatusCode, Version};
+use http::{HeaderValue, Request, StatusCode, Version};
 use http_server::Upgrade;
 use http_server::budget::{Purpose, Room, Slot};
-use hyper::body::Body as _;
+use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use network::Protocol;
-use tokio::sync::watch;
-
-use super::asked::{Asked, redirect};
-use super::backend::Backend;
-use super::config::NodePort;
-use super::download::{Cutoff, Download};
-use super::external::Unusable;
-use super::headers::{remove_hop_by_hop, rewrite};
-use super::heads::WaitingHeads;
-use super::refusal::{
+use proxy_http::asked::{Asked, redirect};
+use proxy_http::download::{Cutoff, Download};
+use proxy_http::headers::{remove_hop_by_hop, rewrite};
+use proxy_http::heads::WaitingHeads;
+use proxy_http::refusal::{
     BAD_REQUEST, DENIED, FAILED, NO_ENDPOINT, NO_ROOM, NOT_OUTSIDE, Refusal, TIMED_OUT, TOO_LARGE,
     UNRESOLVED,
 };
+use proxy_http::transport::{Failure, Peer, Timeouts, Transport, Way};
+use proxy_http::upload::Upload;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+use super::backend::Backend;
+use super::config::NodePort;
+use super::external::Unusable;
 use super::table::{Found, Table};
-use super::transport::{Failure, Peer, Timeouts, Transport, Way};
-use super::upload::Upload;
 use super::visit::{Origins, Visit};
 use crate::gateway::grants::{Grants, Need, withdrawal};
-use crate::http_listener::{Request, Response};
 use crate::ingress::passwords::Checker;
 use crate::policy::{Connection, Gate};
 use crate::{gateway, ingress};
@@ -105,7 +106,8 @@ impl Call {
 
 impl Forwarder {
     pub fn new(table: watch::Receiver<Table>, gate: Gate, ports: Vec<NodePort>) -> Self {
-        let (transport, passwords) = (Transport::default(), Checker::default());
+        let transport = Transport::new(|ip, port| Box::pin(dial(ip, port)));
+        let passwords = Checker::default();
         let (grants, room) =
             (watch::channel(Grants::default()).1, Room::new(Purpose::Services, 1, usize::MAX));
         Self {
@@ -122,7 +124,11 @@ impl Forwarder {
         }
     }
 
-    pub async fn answer(self: Arc<Self>, request: Request, visit: Arc<Visit>) -> Response {
+    pub async fn answer(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        visit: Arc<Visit>,
+    ) -> Response {
         self.route(request, &visit).await.unwrap_or_else(|refusal| {
             let mut answer = refusal.into_response();
             if refusal.0 == StatusCode::MISDIRECTED_REQUEST {
@@ -133,7 +139,11 @@ impl Forwarder {
         })
     }
 
-    async fn route(self: &Arc<Self>, request: Request, visit: &Visit) -> Result<Response, Refusal> {
+    async fn route(
+        self: &Arc<Self>,
+        request: Request<Incoming>,
+        visit: &Visit,
+    ) -> Result<Response, Refusal> {
         let asked = Asked::of(&request, visit.scheme())?;
         let (head, body) = request.into_parts();
         let _counted = self.heads.admit(&head)?;
@@ -264,4 +274,9 @@ async fn tunnel(
         Some(_) = OptionFuture::from(withdrawal) => {}
     }
     Ok(())
+}
+
+/// Connects from the pods' network, which without root is not the process's.
+async fn dial(ip: &str, port: u16) -> io::Result<TcpStream> {
+    crate::userspace::connect(SocketAddr::new(ip.parse().map_err(io::Error::other)?, port)).await
 }

@@ -4,8 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_server::Security;
+use axum::response::Response;
+use base::task::BoxFuture;
+use futures::FutureExt;
 use http_server::budget::{Purpose, Room};
+use http_server::{Client, Security};
+use hyper::body::Incoming;
+use proxy_http::refusal::NO_ROOM;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -18,15 +23,17 @@ use super::doors::{self, limits};
 use super::external::External;
 use super::forward::Forwarder;
 use super::keys::Keys;
-use super::refusal::NO_ROOM;
 use super::table::{Ingresses, Table};
 use super::visit::Door;
-use crate::http_listener::{Handler, serve};
 use crate::ingress::canary::canaries_last;
 use crate::ingress::certificates::ByName;
 use crate::ingress::routes::Routes;
 use crate::ingress::routes_test::{LOGIN, PASSWORD, ingress, spec};
 use crate::policy::Gate;
+
+/// The answers of a backend.
+pub type Handler =
+    Arc<dyn Fn(http::Request<Incoming>) -> BoxFuture<'static, Response> + Send + Sync>;
 
 pub async fn head(stream: &mut TcpStream) -> String {
     let mut head = String::new();
@@ -83,7 +90,9 @@ pub async fn open(forwarder: Arc<Forwarder>, door: Door) -> SocketAddr {
 pub async fn listen(security: Security, handler: Handler) -> SocketAddr {
     let listener = bind().await;
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, security, limits(), handler, Default::default()));
+    let service = tower::service_fn(move |request| handler(request).map(Ok));
+    let connect = move |_: &Client| service.clone();
+    tokio::spawn(http_server::serve(listener, security, limits(), connect, Default::default()));
     address
 }
 
@@ -268,7 +277,7 @@ async fn a_steady_upload_outlasts_the_timeouts_and_silence_does_not() {
 
 #[tokio::test]
 async fn a_backend_is_spoken_to_in_its_protocol() {
-    let echo: Handler = Arc::new(|request, _| {
+    let echo: Handler = Arc::new(|request| {
         let seen = format!("{:?} {}", request.version(), request.uri());
         let answer = http::Response::builder().header("seen", seen);
         Box::pin(std::future::ready(answer.body(axum::body::Body::empty()).unwrap()))

@@ -1,11 +1,11 @@
 //! Certificates from Secrets, and the configurations of TLS that are made of them.
 
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use certs::{AlternativeNames, Authority, Leaf, Pair, ServerTrust, Usage};
 use client::light::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use proxy_http::BackendTls;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -60,27 +60,6 @@ pub struct Trust {
     /// Sent in the handshake. The certificate needs it unless there are `names`.
     pub host: Arc<str>,
     pub names: AlternativeNames,
-}
-
-/// Equal if a connection of the one may serve the other.
-#[derive(Clone)]
-pub struct BackendTls {
-    pub config: Arc<ClientConfig>,
-    checksum: Checksum,
-}
-
-impl PartialEq for BackendTls {
-    fn eq(&self, other: &Self) -> bool {
-        self.checksum == other.checksum
-    }
-}
-
-impl Eq for BackendTls {}
-
-impl Hash for BackendTls {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.checksum.hash(state);
-    }
 }
 
 impl Default for Keys {

@@ -8,37 +8,27 @@
 //!
 //! `run` builds one `table` of all routes whenever an object changes, and replaces the former one. Connections
 //! belong to no table, so none is dropped. A change of endpoints only updates its `backend`. `explain` asks the
-//! same table.
+//! same table. The crate [`proxy_http`] reads URLs, streams bodies and has the transport.
 
-pub(crate) mod asked;
 pub(crate) mod backend;
 pub(crate) mod budget;
 pub(crate) mod build;
 mod config;
 pub(crate) mod destination;
 mod doors;
-pub(crate) mod download;
 pub(crate) mod explain;
 pub(crate) mod expression;
 pub(crate) mod external;
 pub(crate) mod forward;
 #[cfg(test)]
 pub(crate) mod forward_test;
-pub(crate) mod headers;
-mod heads;
-pub(crate) mod host;
 pub(crate) mod inputs;
 pub(crate) mod keys;
 mod memo;
 pub(crate) mod named;
-pub(crate) mod path;
-mod pool;
-pub(crate) mod refusal;
 mod relay;
 mod run;
 pub(crate) mod table;
-pub(crate) mod transport;
-pub(crate) mod upload;
 pub(crate) mod visit;
 pub(crate) mod writes;
 

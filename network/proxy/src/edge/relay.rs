@@ -5,10 +5,10 @@ use std::sync::Arc;
 use futures::future::OptionFuture;
 use http_server::{Relay, Socket};
 use network::Protocol;
+use proxy_http::transport::{Peer, Timeouts};
 use tokio::io::AsyncWriteExt;
 
 use super::forward::{Forwarder, candidates};
-use super::transport::{Peer, Timeouts};
 use super::visit::{Door, Visit};
 use crate::gateway::ports::Listener;
 use crate::gateway::rules::Rule;

@@ -7,12 +7,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use http::request::Parts;
+use proxy_http::asked::Asked;
+use proxy_http::refusal::{NO_INGRESS, NO_ROUTE, Refusal};
 use rustls::ServerConfig;
 
-use super::asked::Asked;
 use super::backend::Backend;
 use super::config::{HTTP, HTTPS};
-use super::refusal::{NO_INGRESS, NO_ROUTE, Refusal};
 use super::visit::{Door, Visit};
 use crate::gateway::ports::{Family, Hit, Listener, Mode, Port};
 use crate::ingress::certificates::ByName;

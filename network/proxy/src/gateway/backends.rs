@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use client::ObjectKey;
+use proxy_http::transport::{Scheme, Way};
 
 use super::build::Context;
 use super::caches::Kind;
@@ -12,7 +13,6 @@ use super::grants::{Need, Referrer};
 use super::policies::Policies;
 use super::views::Ref;
 use crate::edge::backend::Backend;
-use crate::edge::transport::{Scheme, Way};
 
 pub struct Reach {
     pub backend: Arc<Backend>,
@@ -66,7 +66,7 @@ impl Resolver<'_, '_, '_> {
             (true, false) => Scheme::Grpc,
             (true, true) => Scheme::Grpcs,
         };
-        let mut way = Way::new(scheme, &backend);
+        let mut way = backend.way(scheme);
         // Without a policy the server is not verified, and must not see who the Gateway is.
         if trust.is_some() {
             let identity =

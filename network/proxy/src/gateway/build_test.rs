@@ -6,13 +6,13 @@ use std::sync::Arc;
 use client::{Cache, ObjectKey};
 use http_server::Client;
 use objects::decode::{Format, decode};
+use proxy_http::asked::Asked;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::caches::{self, Kind};
 use super::grants::Grants;
 use super::publish::Publisher;
-use crate::edge::asked::Asked;
 use crate::edge::build::{Builder, Built};
 use crate::edge::inputs::Objects;
 use crate::edge::table::{Found, Greeter};

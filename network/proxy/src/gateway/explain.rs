@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use client::ObjectKey;
+use proxy_http::asked::Asked;
+use proxy_http::host::wildcard;
 
 use super::GROUP;
 use super::caches::{Kind, Objects};
@@ -14,9 +16,7 @@ use super::ports::{Hit, Listener, Mode};
 use super::rules::Rule;
 use super::serve::location;
 use super::views::{self, Gateway, Ref, Route};
-use crate::edge::asked::Asked;
 use crate::edge::explain::{Inquiry, Way};
-use crate::edge::host::wildcard;
 use crate::edge::visit::Door;
 use crate::edge::{Config, inputs, keys};
 use crate::objects::{addresses, namespace};

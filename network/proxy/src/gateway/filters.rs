@@ -2,12 +2,12 @@
 
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use proxy_http::headers::is_of_transport;
 
 use super::backends::{Reach, Resolver};
 use super::conditions::flaw;
 use super::cors::Cors;
 use super::views::{self, Header, HeaderEdits, Location, PathEdit};
-use crate::edge::headers::is_of_transport;
 use crate::objects::port_number;
 
 pub enum Filter {

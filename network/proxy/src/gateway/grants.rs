@@ -1,14 +1,14 @@
 //! References into other namespaces, and the ReferenceGrants that allow them.
 
 use client::{Cache, ObjectKey};
+use proxy_http::download::Cutoff;
+use proxy_http::refusal::WITHDRAWN;
 use tokio::sync::watch;
 
 use super::GROUP;
 use super::caches::Kind;
 use super::conditions::{Flaw, flaw};
 use super::views::{Grant, Ref};
-use crate::edge::download::Cutoff;
-use crate::edge::refusal::WITHDRAWN;
 
 /// A reference to an object of the core group.
 #[derive(Clone, Debug)]

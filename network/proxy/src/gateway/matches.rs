@@ -12,14 +12,14 @@ use http::header::{CONTENT_TYPE, HOST};
 use http::request::Parts;
 use http::{HeaderName, Method};
 use percent_encoding::percent_decode_str;
+use proxy_http::asked::Asked;
+use proxy_http::path::comparable;
 
 use super::caches::Kind;
 use super::rules::Rule;
 use super::views::{self, Comparison, GrpcMethod, Route};
-use crate::edge::asked::Asked;
 use crate::edge::budget::{Expressions, Texts};
 use crate::edge::expression::{Expression, Steps};
-use crate::edge::path::comparable;
 use crate::ingress::pattern::stem;
 use crate::objects::namespace;
 

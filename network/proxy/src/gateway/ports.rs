@@ -6,6 +6,8 @@ use std::sync::Arc;
 use client::ObjectKey;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
+use proxy_http::asked::Asked;
+use proxy_http::refusal::{AMBIGUOUS, Refusal, TOO_LONG};
 use rustls::ServerConfig;
 
 use super::clients::Clients;
@@ -13,9 +15,7 @@ use super::grants::Need;
 use super::hosts::{ByHost, entries};
 use super::matches::{Match, Question, Site};
 use super::rules::Rule;
-use crate::edge::asked::Asked;
 use crate::edge::expression::Steps;
-use crate::edge::refusal::{AMBIGUOUS, Refusal, TOO_LONG};
 use crate::edge::visit::Visit;
 
 const MISDIRECTED: Refusal =

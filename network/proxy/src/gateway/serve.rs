@@ -3,11 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use futures::future::OptionFuture;
 use http::StatusCode;
 use http::header::{HOST, ORIGIN};
 use http_body_util::BodyExt;
+use proxy_http::asked::{Asked, redirect};
+use proxy_http::headers::begins_like;
+use proxy_http::refusal::Refusal;
+use proxy_http::transport::Timeouts;
 use tokio::sync::Semaphore;
 
 use super::backends::Reach;
@@ -17,14 +21,9 @@ use super::grants::withdrawal;
 use super::matches::is_grpc;
 use super::ports::Hit;
 use super::rules::Target;
-use crate::edge::asked::{Asked, redirect};
 use crate::edge::forward::{Call, Forwarder, Order};
-use crate::edge::headers::begins_like;
-use crate::edge::refusal::Refusal;
-use crate::edge::transport::Timeouts;
 use crate::edge::visit::Door;
 use crate::edge::{HTTP, HTTPS, NodePort};
-use crate::http_listener::Response;
 
 const CLOSED: Refusal = (
     StatusCode::INTERNAL_SERVER_ERROR,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use client::light::Secret;
+use proxy_http::host::wildcard;
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 
@@ -11,7 +12,6 @@ use super::clients::Clients;
 use super::conditions::{Flaw, flaw};
 use super::grants::{Need, Referrer};
 use super::views::{ClientValidation, Ref};
-use crate::edge::host::wildcard;
 use crate::edge::keys::{self, Authorities, Key};
 
 /// The key of a ConfigMap or Secret.

@@ -3,12 +3,12 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use proxy_http::host::{for_host, for_named_host, wildcard};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
 use super::routes::{MAX_EVENTS, Warning};
 use super::views::{Ingress, Tls};
-use crate::edge::host::{for_host, for_named_host, wildcard};
 
 /// By host, which is empty for the certificate of all other hosts.
 pub type Certificates = HashMap<String, Arc<CertifiedKey>>;

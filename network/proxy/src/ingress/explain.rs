@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use proxy_http::asked::Asked;
+use proxy_http::refusal::BAD_REQUEST;
+
 use super::rewrite::Step;
 use super::routes::Rule;
-use crate::edge::asked::Asked;
 use crate::edge::backend::Backend;
 use crate::edge::explain::Way;
-use crate::edge::refusal::BAD_REQUEST;
 
 pub fn way(rule: &Rule<Arc<Backend>>, asked: &Asked) -> Way {
     let mut steps = vec![format!("Ingress {}", rule.ingress)];
@@ -18,7 +19,7 @@ pub fn way(rule: &Rule<Arc<Backend>>, asked: &Asked) -> Way {
     if rule.settings.access.as_ref().is_some_and(|access| access.is_restricted()) {
         steps.push("only for the addresses or users that its annotations allow".to_owned());
     }
-    match asked.step(rule) {
+    match rule.step(asked) {
         None => return Way::refused(steps, BAD_REQUEST),
         Some(Step::Redirect(code, url)) => {
             steps.push(format!("{} to {url}", code.as_u16()));

@@ -17,9 +17,8 @@ use tokio::net::TcpStream;
 use super::routes::Routes;
 use super::routes_test::{LOGIN, ingress, spec};
 use crate::edge::HTTP;
-use crate::edge::forward_test::{at, head, listen, of_ingresses, open};
+use crate::edge::forward_test::{Handler, at, head, listen, of_ingresses, open};
 use crate::edge::visit::Door;
-use crate::http_listener::Handler;
 
 const OFFICE: &str = "allowlist-source-range=192.0.2.0/24";
 const SPECIFIC: &str = "ImplementationSpecific";
@@ -132,7 +131,7 @@ fn start_nginx(directory: &std::path::Path, port: u16, servers: &str) -> Process
 
 /// A backend that answers with its number and the target.
 fn echo(number: usize) -> Handler {
-    Arc::new(move |request, _| {
+    Arc::new(move |request| {
         let answer = http::Response::builder().header("seen", format!("{number}{}", request.uri()));
         Box::pin(std::future::ready(answer.body(axum::body::Body::empty()).unwrap()))
     })

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use proxy_http::path::comparable;
+
 use super::views;
 use crate::edge::expression::{Expression, Steps};
-use crate::edge::path::comparable;
 
 /// Characters by which other controllers' regular expressions and globs are recognized.
 const OPERATORS: &str = "()[]{}*+?|^$\\";

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode, utf8_percent_encode};
+use proxy_http::asked::Asked;
+use proxy_http::path::{Path, comparable};
 
 use super::routes::Rule;
-use crate::edge::asked::Asked;
-use crate::edge::path::{Path, comparable};
 
 /// Escaped in the text of an annotation, which may have a query.
 const NOT_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
@@ -43,35 +43,26 @@ enum Piece {
     Scheme,
 }
 
-impl Asked {
-    pub fn over_https(&self, port: u16) -> String {
-        let port = if port == 443 { String::new() } else { format!(":{port}") };
-        format!("https://{}{port}{}", self.host.name, self.target())
-    }
-
-    pub fn beside(&self, path: &Template) -> Option<String> {
-        Some(format!("{}://{}{}", self.scheme, self.host.authority, path.expand(self, &[])?))
-    }
-
+impl<B> Rule<B> {
     /// `None` if the rewritten path would leave the directory that the annotation names, or is too long.
-    pub fn step<B>(&self, rule: &Rule<B>) -> Option<Step> {
+    pub fn step(&self, asked: &Asked) -> Option<Step> {
         let expand = |template: &Template| {
             // Bytes that are not UTF-8 are lost in a reading, but stay escaped in the normal form.
             let is_whole = |text: &&String| !text.contains(char::REPLACEMENT_CHARACTER);
-            let path = self.path.readings.first().filter(is_whole).unwrap_or(&self.path.normal);
-            template.expand(self, &rule.pattern.groups(path)?)
+            let path = asked.path.readings.first().filter(is_whole).unwrap_or(&asked.path.normal);
+            template.expand(asked, &self.pattern.groups(path)?)
         };
-        if let Some((code, target)) = &rule.settings.redirect {
+        if let Some((code, target)) = &self.settings.redirect {
             return Some(Step::Redirect(*code, expand(target)?));
         }
-        let Some(template) = rule.settings.rewrite.as_ref().filter(|_| rule.is_rewritten) else {
-            return Some(Step::Forward(self.target()));
+        let Some(template) = self.settings.rewrite.as_ref().filter(|_| self.is_rewritten) else {
+            return Some(Step::Forward(asked.target()));
         };
         let expanded = expand(template)?;
         // As in nginx, a question mark at the end drops the client's query.
         let target = match expanded.strip_suffix('?') {
             Some(target) => target.to_owned(),
-            None => self.with_query(expanded),
+            None => asked.with_query(expanded),
         };
         if template.is_url() {
             return Some(Step::Redirect(StatusCode::FOUND, target));
@@ -85,6 +76,11 @@ impl Asked {
 }
 
 impl Template {
+    /// The URL of this path, with the scheme and the host that the client has asked for.
+    pub fn url_beside(&self, asked: &Asked) -> Option<String> {
+        Some(format!("{}://{}{}", asked.scheme, asked.host.authority, self.expand(asked, &[])?))
+    }
+
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         const EXPECTED: &str =
             "one line with no variables but $1 to $9, $host, $request_uri and $scheme";
@@ -148,8 +144,9 @@ fn variable(text: &str) -> Option<(&str, &str)> {
 
 #[cfg(test)]
 mod tests {
+    use proxy_http::host::Host;
+
     use super::*;
-    use crate::edge::host::Host;
     use crate::ingress::routes::Routes;
     use crate::ingress::routes_test::{ingress, spec};
 
@@ -188,7 +185,7 @@ mod tests {
                 path: Path::parse(uri.path()).unwrap(),
                 query: uri.query().map(str::to_owned),
             };
-            let found = match asked.step(routes.find("h", &asked.path).unwrap().as_ref()) {
+            let found = match routes.find("h", &asked.path).unwrap().step(&asked) {
                 Some(Step::Forward(target)) => target,
                 Some(Step::Redirect(code, url)) => format!("{} {url}", code.as_u16()),
                 None => "refused".to_owned(),

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
 use client::ObjectKey;
+use proxy_http::host::{for_host, for_named_host, wildcard};
+use proxy_http::path::Path;
 
 use super::access::Access;
 use super::canary::{Canary, Split};
@@ -15,8 +17,6 @@ use super::settings::{Https, Settings};
 use super::views::{self, Ingress, Target};
 use crate::edge::budget::Expressions;
 use crate::edge::expression::Steps;
-use crate::edge::host::{for_host, for_named_host, wildcard};
-use crate::edge::path::Path;
 
 /// A rule for this path is not redirected to HTTPS, because it serves to get the certificate.
 const ACME_CHALLENGES: &str = "/.well-known/acme-challenge";

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use client::light::Secret;
 use k8s_openapi::ByteString;
+use proxy_http::path::Path;
 use serde_json::{Map, Value, json};
 
 use super::annotations::NGINX;
@@ -11,7 +12,6 @@ use super::passwords::UserSecret;
 use super::routes::{Miss, Routes, Warning};
 use super::views::{Ingress, Target};
 use crate::edge::budget::Expressions;
-use crate::edge::path::Path;
 
 /// A restriction that is not enforced.
 pub const PASSWORD: &str = "auth-url=https://login.test";

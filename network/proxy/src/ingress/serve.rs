@@ -2,22 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use http::{HeaderMap, StatusCode};
 use network::Protocol;
+use proxy_http::asked::{Asked, redirect};
+use proxy_http::refusal::{AMBIGUOUS, BAD_REQUEST, Refusal, TOO_LONG};
 
 use super::access::Admission;
 use super::rewrite::Step;
 use super::routes::{Miss, Routes, Rule};
-use crate::edge::asked::{Asked, redirect};
 use crate::edge::backend::Backend;
 use crate::edge::forward::{Call, Forwarder, Order};
-use crate::edge::refusal::{AMBIGUOUS, BAD_REQUEST, Refusal, TOO_LONG};
 use crate::edge::table::Found;
-use crate::edge::transport::Way;
 use crate::edge::{HTTPS, NodePort};
-use crate::http_listener::Response;
 
 const CLOSED: Refusal = (
     StatusCode::FORBIDDEN,
@@ -28,7 +26,7 @@ const NO_PASSWORD: Refusal = (StatusCode::UNAUTHORIZED, "the Ingress asks for a 
 
 pub fn find(routes: &Routes<Arc<Backend>>, asked: &Asked) -> Result<Option<Found>, Refusal> {
     if asked.path.normal == "/"
-        && let Some(url) = routes.app_root(&asked.host.name).and_then(|root| asked.beside(root))
+        && let Some(url) = routes.app_root(&asked.host.name).and_then(|root| root.url_beside(asked))
     {
         return Ok(Some(Found::Root(url)));
     }
@@ -67,7 +65,7 @@ pub async fn serve(
     if access.has_login() {
         call.head.headers.remove(AUTHORIZATION);
     }
-    let target = match asked.step(rule).ok_or(BAD_REQUEST)? {
+    let target = match rule.step(asked).ok_or(BAD_REQUEST)? {
         Step::Redirect(code, url) => return redirect(code, &url),
         Step::Forward(target) => target,
     };
@@ -78,7 +76,7 @@ pub async fn serve(
         call.head.headers.insert(*name, value.clone());
     }
     call.set_target(target)?;
-    let way = Way::new(settings.scheme, backend);
+    let way = backend.way(settings.scheme);
     forwarder.forward(call, Order::new(backend, &way, settings.timeouts)).await
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use http::uri::Authority;
 use http::{HeaderValue, StatusCode};
+use proxy_http::transport::{Scheme, Timeouts};
 
 use super::access::Access;
 use super::annotations::{Annotations, NGINX};
@@ -16,7 +17,6 @@ use super::rewrite::Template;
 use super::routes::Warning;
 use super::views::Ingress;
 use crate::edge::budget::Expressions;
-use crate::edge::transport::{Scheme, Timeouts};
 
 pub struct Settings {
     /// `None` if the Ingress is not served.

@@ -1,0 +1,23 @@
+//! HTTP for the reverse proxy of Ingresses and Gateways: what happens to every message, whatever its route.
+//!
+//! ```text
+//! client ─► asked: host, path ─► (the route) ─► headers, upload ─► transport, pool ─► endpoint
+//!        ◄─ download, or a refusal ◄───────────────────────────────────┘
+//! ```
+//!
+//! This crate knows no Kubernetes object. The crate `proxy` builds the routes, and chooses a rule and an endpoint for
+//! each request. The two are separate so that only the code which handles a message's bytes is optimized for speed.
+
+pub mod asked;
+pub mod download;
+pub mod headers;
+pub mod heads;
+pub mod host;
+pub mod path;
+mod pool;
+pub mod refusal;
+mod tls;
+pub mod transport;
+pub mod upload;
+
+pub use tls::BackendTls;
