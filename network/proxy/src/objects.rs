@@ -28,7 +28,10 @@ where
     waking(Cache::start(Api::all(client.clone()), selectors, stop.clone()), wake)
 }
 
-pub fn waking<K: Resource>(cache: Cache<K>, wake: &Arc<Notify>) -> Cache<K> {
+pub fn waking<K: Resource + Send + Sync + 'static>(
+    cache: Cache<K>,
+    wake: &Arc<Notify>,
+) -> Cache<K> {
     let wake = wake.clone();
     cache.on_change(move |_| wake.notify_one());
     cache
@@ -64,7 +67,7 @@ pub fn publication(addresses: &[IpAddr]) -> Value {
 }
 
 /// All objects of a cache, the oldest first: in a conflict it keeps what it has.
-pub fn by_age<K: Resource>(cache: &Cache<K>) -> Vec<Arc<K>> {
+pub fn by_age<K: Resource + Send + Sync + 'static>(cache: &Cache<K>) -> Vec<Arc<K>> {
     let mut all = cache.list();
     all.order_by(|one, other| age(&**one).cmp(&age(&**other)));
     all

@@ -26,7 +26,10 @@ where
 }
 
 /// Notifies `changed` of the objects in our namespace. Returns once the cache has its first list.
-pub async fn subscribe<K: Resource>(cache: &Cache<K>, changed: Arc<Notify>) {
+pub async fn subscribe<K: Resource + Send + Sync + 'static>(
+    cache: &Cache<K>,
+    changed: Arc<Notify>,
+) {
     cache.on_change(move |delta| {
         if delta.object().namespace() == NAMESPACE {
             changed.notify_one();

@@ -120,7 +120,7 @@ struct Feeds {
     stop: CancellationToken,
 }
 
-impl<K: Resource> Defined<K> {
+impl<K: Resource + Send + Sync + 'static> Defined<K> {
     fn new(kind: Kind) -> Self {
         Self { kind, cache: Cache::of([]), feed: None }
     }

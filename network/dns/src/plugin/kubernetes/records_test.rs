@@ -9,7 +9,7 @@ use super::object::SERVICE_LABEL;
 use super::{Cluster, Clusters};
 use crate::testing::TestServer;
 
-fn cache<K: Resource<DynamicType = ()> + DeserializeOwned>() -> Cache<K> {
+fn cache<K: Resource<DynamicType = ()> + DeserializeOwned + Send + Sync + 'static>() -> Cache<K> {
     let meta = |name| json!({"name": name, "namespace": "n", "labels": {SERVICE_LABEL: name}});
     let alias = |name, to| json!({"metadata": meta(name), "spec": {"type": "ExternalName", "externalName": to}});
     let objects = match &*K::kind(&()) {
