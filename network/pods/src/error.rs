@@ -38,5 +38,5 @@ pub enum Error {
     #[error("cannot write the Node: {}", client::readable(.0))]
     Api(#[from] Box<kube::Error>),
     #[error("etcd: {0}")]
-    Store(#[from] store::Error),
+    Store(#[from] store_contract::Error),
 }

@@ -9,7 +9,7 @@ use ipnet::Ipv4Net;
 use network::cidr::overlaps;
 use network::ipv6;
 use network::overlay::{SubnetEnv, wireguard};
-use store::{
+use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
     SortOrder, SortTarget, Store, Txn, WatchRequest,
 };
@@ -88,7 +88,7 @@ impl Registry for Keys<'_> {
             (self.store.range(request).await?.kvs, format!("{}config", self.prefix));
         let read = match keys.iter().find(|one| one.key == origin) {
             Some(found) => NetConf::parse(&String::from_utf8_lossy(
-                &found.value.read().map_err(store::Error::from)?,
+                &found.value.read().map_err(store_contract::Error::from)?,
             )),
             None => Err(r#"no such key: put one such as {"Network": "10.244.0.0/16"}"#.to_owned()),
         };
@@ -112,7 +112,7 @@ impl Registry for Keys<'_> {
 }
 
 impl Keys<'_> {
-    fn peer(&self, one: &KeyValue) -> Result<Option<Peer>, store::Error> {
+    fn peer(&self, one: &KeyValue) -> Result<Option<Peer>, store_contract::Error> {
         Ok(self.parse_peer(&one.key, &one.value.read()?))
     }
 
