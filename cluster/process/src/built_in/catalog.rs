@@ -79,7 +79,7 @@ pub const DNS: Kind = Kind {
 pub const EDGE: Kind = Kind {
     name: "coracle-ingress",
     part: "ingress",
-    crates: &["proxy::edge", "proxy::gateway", "proxy::ingress"],
+    crates: &["proxy::edge", "proxy::gateway", "proxy::ingress", "proxy_http"],
     labels: &[("k8s-app", "coracle-ingress")],
     restarts: false,
     ..OWN
