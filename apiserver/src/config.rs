@@ -3,20 +3,21 @@
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
+use apiserver_core::admission::Plugins;
+use apiserver_core::clock::{SharedSources, SystemSources};
+use apiserver_core::compaction;
+use apiserver_core::journal;
+use apiserver_core::kinds::service::ServiceRanges;
+use apiserver_core::metrics::CertificateEnds;
+use apiserver_core::parts::Parts;
 use base::memory::Budget;
 use certs::{LiveClient, LiveTokenKeys};
 use resources::resource::Resource;
 use store_contract::Store;
 
 use crate::access::Access;
-use crate::admission::Plugins;
-use crate::clock::{SharedSources, SystemSources};
-use crate::compaction;
-use crate::journal;
-use crate::kinds::service::ServiceRanges;
-use crate::parts::Parts;
 
 /// Port range of Services of type NodePort, as upstream.
 pub const DEFAULT_NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
@@ -29,9 +30,6 @@ const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The quota of etcd, and of the embedded store, unless another one is set.
 const DEFAULT_STORE_QUOTA: u64 = 2 << 30;
-
-/// Names and expiry times of certificates; called for each scrape of the metrics.
-pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sync>;
 
 pub struct Config {
     pub store: Arc<dyn Store>,

@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use apiserver_core::negotiation::{MediaType, encode_as};
+use apiserver_core::request::Query;
+use apiserver_core::response::{Reply, json_response, page_not_found, typed_response};
+use apiserver_core::state::State;
+use apiserver_core::tokens;
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
@@ -11,11 +16,7 @@ use resources::Status;
 use serde_json::{Value, json};
 
 use crate::discovery::Found;
-use crate::negotiation::{MediaType, encode_as};
-use crate::request::Query;
-use crate::response::{Reply, json_response, page_not_found, typed_response};
-use crate::state::State;
-use crate::{health, openapi, tokens, version};
+use crate::{documents, health, openapi, version};
 
 /// Paths listed at `/` besides discovery.
 const PATHS: [&str; 13] = [
@@ -67,7 +68,9 @@ pub async fn serve(state: &Arc<State>, parts: &Parts, path: &str, query: &Query)
             Ok(issuer_document(&document, "application/jwk-set+json"))
         }
         "/openapi/v2" => openapi_v2(state, parts),
-        "/openapi/v3" => Ok(json_response(200, state.registry.served().openapi().index())),
+        "/openapi/v3" => {
+            Ok(json_response(200, documents::openapi(&state.registry.served()).index()))
+        }
         _ => {
             if let Some(document) = trimmed.strip_prefix("/openapi/v3/") {
                 return openapi_v3(state, parts, document, query);
@@ -79,7 +82,7 @@ pub async fn serve(state: &Arc<State>, parts: &Parts, path: &str, query: &Query)
 
 fn root(state: &State) -> Response<Body> {
     let served = state.registry.served();
-    let mut paths = served.discovery().paths();
+    let mut paths = documents::discovery(&served).paths();
     paths.extend(PATHS);
     paths.sort_unstable();
     paths.dedup();
@@ -96,13 +99,13 @@ fn issuer_document(document: &Value, content_type: &'static str) -> Response<Bod
 fn metrics(state: &State) -> Response<Body> {
     let text = state.metrics.render(&state.registry);
     let flows = state.gate.flow_control.as_ref().map(|control| control.metrics());
-    let parts = crate::parts::metrics(&(state.parts)());
+    let parts = apiserver_core::parts::metrics(&(state.parts)());
     typed_response(200, base::metrics::CONTENT_TYPE, text + &flows.unwrap_or_default() + &parts)
 }
 
 fn openapi_v3(state: &State, parts: &Parts, path: &str, query: &Query) -> Reply {
     let served = state.registry.served();
-    let Some(document) = served.openapi().v3(path, accept(parts)) else {
+    let Some(document) = documents::openapi(&served).v3(path, accept(parts)) else {
         return Ok(page_not_found().map(|_| Body::empty()));
     };
     let document = document?;
@@ -118,7 +121,7 @@ fn openapi_v3(state: &State, parts: &Parts, path: &str, query: &Query) -> Reply 
 
 fn openapi_v2(state: &State, parts: &Parts) -> Reply {
     let served = state.registry.served();
-    let document = served.openapi().v2(accept(parts))?;
+    let document = documents::openapi(&served).v2(accept(parts))?;
     Ok(openapi_document(parts, document))
 }
 
@@ -160,7 +163,7 @@ fn tagged(known: bool, etag: &str, content_type: &'static str, body: Bytes) -> R
 
 async fn discovery(state: &State, parts: &Parts, path: &str) -> Reply {
     let served = state.registry.served();
-    let (document, media_type) = match served.discovery().find(path, accept(parts)) {
+    let (document, media_type) = match documents::discovery(&served).find(path, accept(parts)) {
         Found::Document(document, media_type) => (document, media_type),
         Found::NotAcceptable => {
             return Err(Status::not_acceptable(&MediaType::ALL.map(MediaType::name)));

@@ -9,13 +9,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
+use apiserver_core::api_service::Remotes;
+use apiserver_core::negotiation::Accept;
 use bytes::Bytes;
 use resources::Status;
 use resources::resource::Resource;
 use serde_json::json;
-
-use crate::api_service::Remotes;
-use crate::negotiation::Accept;
 
 const JSON: &str = "application/json";
 

@@ -5,6 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use apiserver_core::api_service::own_metrics::{GROUP, VERSION, discovery};
+use apiserver_core::request::{Path, Query, ResourcePath};
+use apiserver_core::response::Reply;
+use apiserver_core::state::State;
+use apiserver_external::outbound::relay;
 use axum::Json;
 use axum::body::Body;
 use axum::response::IntoResponse;
@@ -15,23 +20,12 @@ use objects::selector::LabelSelector;
 use resources::Status;
 use serde_json::{Value, json};
 
-use crate::api_service::own_metrics::{GROUP, VERSION, discovery};
 use crate::connect::NODE_HEADER;
-use crate::outbound::relay;
-use crate::request::{Path, Query, ResourcePath};
-use crate::response::Reply;
-use crate::state::State;
 
 /// Kubelets that are asked at a time, and the time after which one is left out.
 const AT_ONCE: usize = 32;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_SUMMARY_BYTES: usize = 16 << 20;
-
-/// True for a path of this API, if it is served.
-pub fn serves(state: &State, path: &str) -> bool {
-    path.split('/').take(4).eq(["", "apis", GROUP, VERSION])
-        && state.registry.served().has_own_metrics
-}
 
 pub async fn serve(state: &State, method: Method, uri: Uri) -> Reply {
     let query = Query::parse(uri.query());

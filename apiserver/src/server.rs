@@ -2,36 +2,40 @@
 
 use std::sync::{Arc, OnceLock};
 
+use apiserver_core::cache::{Decrypt, Reflector, ReflectorError, Source};
+use apiserver_core::chain::{self, RecordedPath, audited, for_administrators};
+use apiserver_core::compaction;
+use apiserver_core::encryption::Keyring;
+use apiserver_core::flow_control::FlowControl;
+use apiserver_core::intercept::Interception;
+use apiserver_core::journal::Journal;
+use apiserver_core::kinds::service::ServiceNetwork;
+use apiserver_core::kubelet::KubeletClient;
+use apiserver_core::listener::{serve_insecure, serve_refusing, unauthorized};
+use apiserver_core::metrics::Metrics;
+use apiserver_core::registry::{Admission, Registry};
+use apiserver_core::state::{Gate, State};
 use axum::Router;
 use axum::body::Body;
-use base::task::Panic;
+use base::task::{BoxFuture, Panic};
 use certs::{LiveServer, TokenKeys};
-use futures::future::BoxFuture;
 use http::Request;
 use http_server::Limits;
 use resources::resource::Resource;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use crate::admission::dynamic::Phases;
 use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
 use crate::background::Background;
 use crate::bootstrap::{self, BootstrapError, Existing, Peers, StartWrites};
-use crate::cache::{Decrypt, Reflector, ReflectorError, Source};
-use crate::chain::{RecordedPath, audited, for_administrators, handle};
-use crate::compaction;
 use crate::config::Config;
 use crate::definitions::Definitions;
-use crate::encryption::{ChangeError, Encrypted, Rotation, Servers, find_undecryptable};
-use crate::flow_control::FlowControl;
-use crate::intercept::Interception;
-use crate::journal::Journal;
-use crate::kinds::service::ServiceNetwork;
-use crate::kubelet::KubeletClient;
-use crate::listener::{serve_insecure, serve_refusing, unauthorized};
-use crate::metrics::Metrics;
-use crate::registry::Registry;
-use crate::state::{Gate, State};
+use crate::encryption::{
+    ChangeError, Encrypted, Encryption, Rotation, Servers, find_undecryptable,
+};
+use crate::handlers::Handlers;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -61,19 +65,26 @@ pub struct ApiServer {
     state: Arc<State>,
     tasks: Background,
     peers: Peers,
+    encryption: Option<Arc<Encryption>>,
 }
 
 impl ApiServer {
-    pub async fn new(mut config: Config) -> Result<Self, Error> {
+    /// Starts a server. Returns once its caches are filled.
+    pub fn new(config: Config) -> BoxFuture<'static, Result<Self, Error>> {
+        Box::pin(Self::start(config))
+    }
+
+    async fn start(mut config: Config) -> Result<Self, Error> {
         let encrypted =
             config.access.encryption.map(|keys| Encrypted::new(config.store.clone(), keys));
         let encryption = encrypted.as_ref().map(|it| it.encryption.clone() as Arc<dyn Decrypt>);
         let source = Source { store: config.store.clone(), encryption };
         let (budget, quota) = (config.memory_budget, config.store_quota);
         let reflector = move |caches| Reflector::new(source, caches, budget, quota);
+        let keyring = encrypted.as_ref().map(|layer| layer.encryption.clone() as Arc<dyn Keyring>);
         let journal = Arc::new(Journal::new(
             config.store.clone(),
-            encrypted.as_ref().map(|layer| layer.encryption.clone()),
+            keyring.clone(),
             config.history,
             quota,
             config.sources.clone(),
@@ -92,7 +103,10 @@ impl ApiServer {
             config.sources.clone(),
             authorizer.clone(),
             config.advertise.to_string(),
-            config.plugins.clone(),
+            |served| {
+                let dynamic = Box::new(Phases::new(served, &config.plugins));
+                Admission::new(config.plugins.clone(), dynamic, served)
+            },
         );
         registry.storage.journal = journal.settings.is_on.then(|| journal.clone());
         registry.head_start = config.head_start;
@@ -130,7 +144,8 @@ impl ApiServer {
             journal,
             registry,
             authorizer,
-            encryption: encrypted.as_ref().map(|layer| layer.encryption.clone()),
+            encryption: keyring,
+            auxiliary: &Handlers,
             metrics: Metrics::new(config.certificate_ends, config.memory_budget),
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
@@ -149,7 +164,8 @@ impl ApiServer {
             serving: Default::default(),
         };
         let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
-        let server = Self { state, tasks, peers };
+        let encryption = encrypted.map(|layer| layer.encryption);
+        let server = Self { state, tasks, peers, encryption };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
         let writes = StartWrites {
             peers: server.peers.clone(),
@@ -188,7 +204,7 @@ impl ApiServer {
             rotation.abandon().await;
             return Err(error);
         }
-        if let Some(encryption) = &self.state.encryption {
+        if let Some(encryption) = &self.encryption {
             encryption.save_last_good();
         }
         let stopping = &self.state.stopping;
@@ -216,7 +232,7 @@ impl ApiServer {
 
     /// The reason why a change of the encryption keys is refused or unfinished, with the way out.
     pub fn encryption_notice(&self) -> Option<String> {
-        self.state.encryption.as_ref()?.notice()
+        self.encryption.as_ref()?.notice()
     }
 
     /// The ways to kubelets that their nodes have opened.
@@ -227,8 +243,7 @@ impl ApiServer {
     /// The whole API as a service. The client is the `objects::Identity` in the request's extensions;
     /// without one it is `system:anonymous`.
     pub fn router(&self) -> Router {
-        let state = self.state.clone();
-        Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
+        chain::router(self.state.clone())
     }
 
     /// As [`ApiServer::router`], with the controls of a test cluster below `/coracle/`, for administrators only.
@@ -283,8 +298,8 @@ impl ApiServer {
     }
 
     /// Serves these resources from now on, and no others; discovery and OpenAPI follow.
-    pub async fn set_resources(&self, rows: Vec<Arc<Resource>>) -> Result<(), Error> {
-        Ok(self.state.registry.serve(rows).await?)
+    pub fn set_resources(&self, rows: Vec<Arc<Resource>>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { Ok(self.state.registry.serve(rows).await?) })
     }
 
     /// Serves over TLS until `cancel`; then watches end, running requests finish, and it returns.
@@ -325,20 +340,22 @@ impl ApiServer {
 
     /// Serves plain HTTP until `cancel`, like [`ApiServer::serve`]. Every client is an administrator, so
     /// the listener must be on loopback.
-    pub async fn serve_insecure(
+    pub fn serve_insecure(
         &self,
         listener: TcpListener,
         cancel: CancellationToken,
-    ) -> Result<(), Error> {
-        if !listener.local_addr().is_ok_and(|address| address.ip().is_loopback()) {
-            return Err(Error::NotLoopback);
-        }
-        let serving = serve_insecure(listener, self.router(), cancel.clone());
-        self.serve_until(serving, cancel).await;
-        Ok(())
+    ) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if !listener.local_addr().is_ok_and(|address| address.ip().is_loopback()) {
+                return Err(Error::NotLoopback);
+            }
+            let serving = serve_insecure(listener, self.router(), cancel.clone());
+            self.serve_until(serving, cancel).await;
+            Ok(())
+        })
     }
 
-    async fn serve_until(&self, serving: impl Future<Output = ()>, cancel: CancellationToken) {
+    async fn serve_until(&self, serving: BoxFuture<'static, ()>, cancel: CancellationToken) {
         tokio::join!(serving, async move {
             cancel.cancelled().await;
             self.state.stopping.cancel();

@@ -17,7 +17,7 @@ use crate::request::{Attributes, Path};
 /// The status of a request whose client left before the answer, as nginx logs it.
 pub const CLIENT_LEFT: u16 = 499;
 
-/// The hook; see [`ApiServer::intercept`](crate::ApiServer::intercept).
+/// The hook; see `ApiServer::intercept`.
 #[derive(Clone)]
 pub struct Interception {
     pub injector: Arc<dyn Injector>,

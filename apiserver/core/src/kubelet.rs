@@ -2,12 +2,11 @@
 
 use std::net::IpAddr;
 
+use apiserver_external::outbound::{Destination, Tls, Tunnels};
 use certs::LiveClient;
 use objects::fields::{items, number, text};
 use resources::Status;
 use serde_json::Value;
-
-use crate::outbound::{Destination, Tls, Tunnels};
 
 /// Port of kubelets whose Node has none in its status.
 const DEFAULT_KUBELET_PORT: u16 = 10250;

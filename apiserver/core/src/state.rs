@@ -10,7 +10,8 @@ use tokio_util::task::TaskTracker;
 
 use crate::audit::Audit;
 use crate::authn::{Authentication, Authenticator};
-use crate::encryption::Encryption;
+use crate::auxiliary::AuxiliaryHandlers;
+use crate::encryption::Keyring;
 use crate::flow_control::FlowControl;
 use crate::intercept::Interception;
 use crate::journal::Journal;
@@ -24,9 +25,10 @@ use crate::request::Attributes;
 pub struct State {
     pub registry: Arc<Registry>,
     pub gate: Gate,
+    pub auxiliary: &'static dyn AuxiliaryHandlers,
     pub journal: Arc<Journal>,
     pub authorizer: Arc<dyn Authorizer>,
-    pub encryption: Option<Arc<Encryption>>,
+    pub encryption: Option<Arc<dyn Keyring>>,
     pub metrics: Metrics,
     pub kubelets: KubeletClient,
     /// Keys of service-account tokens.

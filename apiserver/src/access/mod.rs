@@ -2,15 +2,15 @@
 
 mod config;
 
-pub use crate::audit::{Audit, LogFile, Rotation};
-pub use crate::authn::{
-    Anonymous, Authentication, AuthorityFile, FrontProxy, Providers, TokenFile, TokenWebhook,
-    read_user,
-};
-pub use crate::authz::default_roles::DefaultRoles;
 pub use crate::authz::{AuthorizationWebhook, Mode, read_authorizers};
-pub use crate::config_file::FileError;
 pub use crate::encryption::{Encryption, generate_configuration};
-pub use crate::tokens::Issuer;
-pub use crate::webhook::ReviewSettings;
+pub use apiserver_core::audit::{Audit, LogFile, Rotation};
+pub use apiserver_core::authn::{
+    Authentication, AuthorityFile, FrontProxy, TokenFile, TokenWebhook, read_user,
+};
+pub use apiserver_core::authz::default_roles::DefaultRoles;
+pub use apiserver_core::tokens::Issuer;
+pub use apiserver_external::config_file::FileError;
+pub use apiserver_external::oidc::{Anonymous, Providers};
+pub use apiserver_external::webhook::ReviewSettings;
 pub use config::Access;

@@ -4,6 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::api_service::{Remote, is_remote};
+use apiserver_core::cache::{Interest, Subscription};
+use apiserver_core::metrics::Outages;
+use apiserver_core::registry::{Kind, Registry};
 use certs::LiveClient;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -13,11 +17,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::probe::probe;
-use crate::api_service::{Remote, is_remote};
 use crate::bootstrap::report_availability;
-use crate::cache::{Interest, Subscription};
-use crate::metrics::Outages;
-use crate::registry::{Kind, Registry};
 
 /// Interval of probes, as upstream.
 const INTERVAL: Duration = Duration::from_secs(30);

@@ -14,4 +14,4 @@ mod probe;
 mod proxy;
 
 pub use follow::Aggregator;
-pub use proxy::{proxy, route};
+pub use proxy::proxy;

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use apiserver_core::api_service::{Offer, Remote, Unavailable};
+use apiserver_core::registry::Registry;
+use apiserver_external::outbound::{Destination, Error, relay};
 use axum::body::{Body, to_bytes};
 use http::Request;
 use http::header::ACCEPT;
@@ -10,9 +13,6 @@ use serde_json::Value;
 
 use super::openapi;
 use super::proxy::identity_headers;
-use crate::api_service::{Offer, Remote, Unavailable};
-use crate::outbound::{Destination, Error, relay};
-use crate::registry::Registry;
 
 /// Time limit of one request, as upstream.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,7 +24,7 @@ pub async fn probe(registry: &Registry, remote: &Remote) -> Result<Offer, Unavai
     let path = format!("/{}", remote.path());
     let mut fault = String::new();
     for _ in 0..ATTEMPTS {
-        let to = remote.destination(remote.service.resolve(registry))?;
+        let to = remote.destination(registry.resolve_service(&remote.service))?;
         match get(&to, &path).await {
             Ok(discovery) => return Ok(with_openapi(&to, remote, discovery).await),
             Err(error) => {

@@ -1,7 +1,9 @@
 //! Relay of authorized requests to the server of their API.
 
-use std::sync::Arc;
-
+use apiserver_core::api_service::Remote;
+use apiserver_core::response::Reply;
+use apiserver_core::state::State;
+use apiserver_external::outbound::relay;
 use axum::body::{Body, HttpBody};
 use futures::StreamExt;
 use http::header::{ACCEPT_ENCODING, LOCATION};
@@ -10,27 +12,8 @@ use objects::Identity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use resources::Status;
 
-use crate::api_service::Remote;
-use crate::outbound::relay;
-use crate::registry::Registry;
-use crate::response::Reply;
-use crate::state::State;
-
 /// Bytes of the key of an extra that are escaped in the name of its header.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-
-/// The aggregated API that a URI path belongs to.
-pub fn route(registry: &Registry, path: &str) -> Option<Arc<Remote>> {
-    let path = path.strip_prefix("/openapi/v3").unwrap_or(path).strip_prefix("/apis/")?;
-    let mut segments = path.split('/');
-    let (group, version) = (segments.next()?, segments.next()?);
-    let served = registry.served();
-    served
-        .remotes()
-        .values()
-        .find(|remote| remote.group == group && remote.version == version)
-        .cloned()
-}
 
 /// Passes a request on in the name of `identity`.
 pub async fn proxy(
@@ -49,7 +32,7 @@ pub async fn proxy(
     let unreachable =
         |fault: String| Status::unavailable(format!("error trying to reach service: {fault}"));
     let to = remote
-        .destination(remote.service.resolve(&state.registry))
+        .destination(state.registry.resolve_service(&remote.service))
         .map_err(|fault| unreachable(fault.message))?;
     let headers = identity_headers(identity).map_err(|error| {
         Status::bad_request(format!("the user cannot be named to an aggregated API: {error}"))

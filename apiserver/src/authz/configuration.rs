@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::permission::Decision;
+use apiserver_external::config_file::FileError;
+use apiserver_external::config_file::expression::Expression;
+use apiserver_external::config_file::file::{self, CONFIGURATION, document, each, require, typed};
+use apiserver_external::webhook::ReviewSettings;
 use base::duration;
 use serde::Deserialize;
 
 use super::{AuthorizationWebhook, Mode};
-use crate::config_file::FileError;
-use crate::config_file::expression::Expression;
-use crate::config_file::file::{self, CONFIGURATION, document, each, require, typed};
-use crate::permission::Decision;
-use crate::webhook::ReviewSettings;
 
 /// As upstream.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,16 +2,15 @@
 
 use std::sync::{Arc, OnceLock};
 
+use apiserver_core::authz::{NodeAuthorizer, Rbac};
+use apiserver_core::permission::rule::Rule;
+use apiserver_core::permission::{Authorizer, Decision, MASTERS, Rules};
+use apiserver_core::registry::Registry;
+use apiserver_core::request::Attributes;
 use futures::future::BoxFuture;
 use objects::Identity;
 
 use super::AuthorizationWebhook;
-use super::node::NodeAuthorizer;
-use super::rbac::Rbac;
-use crate::permission::rule::Rule;
-use crate::permission::{Authorizer, Decision, MASTERS, Rules};
-use crate::registry::Registry;
-use crate::request::Attributes;
 
 /// A value of `--authorization-mode`.
 #[derive(Clone)]

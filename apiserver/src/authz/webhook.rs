@@ -1,5 +1,12 @@
 //! Authorization by a webhook.
 
+use apiserver_core::authz::selectors;
+use apiserver_core::permission::{Authorizer, Decision, Rules};
+use apiserver_core::request::{Attributes, Path};
+use apiserver_external::config_file::FileError;
+use apiserver_external::config_file::expression::Expression;
+use apiserver_external::webhook::ReviewSettings;
+use apiserver_external::webhook::reviewer::Reviewer;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use objects::Identity;
@@ -7,14 +14,6 @@ use objects::fields::{flag, text};
 use resources::resource::authorization::GROUP;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
-
-use super::selectors;
-use crate::config_file::FileError;
-use crate::config_file::expression::Expression;
-use crate::permission::{Authorizer, Decision, Rules};
-use crate::request::{Attributes, Path};
-use crate::webhook::ReviewSettings;
-use crate::webhook::reviewer::Reviewer;
 
 pub struct AuthorizationWebhook {
     reviewer: Reviewer,

@@ -1,16 +1,16 @@
 //! The ServiceCIDR of this server, and IPAddresses that Services have lost.
 
+use apiserver_core::cache::DamagedObject;
+use apiserver_core::clock::time_text;
+use apiserver_core::kinds::service::{NETWORKING, ServiceRanges, held_addresses, ip_address};
+use apiserver_core::registry::own_write::modify_at;
+use apiserver_core::registry::{Endpoint, Registry};
 use futures::future::try_join_all;
 use objects::fields::items;
 use serde_json::{Value, json};
 
 use super::BootstrapError;
 use super::write::{Existing, ensure, set_conditions};
-use crate::cache::DamagedObject;
-use crate::clock::time_text;
-use crate::kinds::service::{NETWORKING, ServiceRanges, held_addresses, ip_address};
-use crate::registry::own_write::modify_at;
-use crate::registry::{Endpoint, Registry};
 
 const RANGES: &str = "servicecidrs";
 const NAME: &str = "kubernetes";

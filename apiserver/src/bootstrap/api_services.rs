@@ -4,6 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::cache::Interest;
+use apiserver_core::clock::time_text;
+use apiserver_core::kinds::api_service::{LOCAL, Verdict, conditions};
+use apiserver_core::registry::own_write::delete;
+use apiserver_core::registry::{Kind, Registry};
 use futures::future::try_join_all;
 use objects::fields::{has, text};
 use resources::Status;
@@ -12,11 +17,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::BootstrapError;
 use super::write::{Existing, ensure, set_conditions};
-use crate::cache::Interest;
-use crate::clock::time_text;
-use crate::kinds::api_service::{LOCAL, Verdict, conditions};
-use crate::registry::own_write::delete;
-use crate::registry::{Kind, Registry};
 
 /// Pause after a failed write.
 const RETRY: Duration = Duration::from_secs(1);

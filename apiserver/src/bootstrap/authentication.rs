@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::authn::Authentication;
+use apiserver_core::state::State;
 use serde_json::{Value, json};
 
 use super::write::{Existing, ensure};
-use crate::authn::Authentication;
-use crate::state::State;
 
 const NAMESPACE: &str = "kube-system";
 const NAME: &str = "extension-apiserver-authentication";

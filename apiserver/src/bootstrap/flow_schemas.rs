@@ -3,14 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::cache::Interest;
+use apiserver_core::kinds::flow_schema::report_level;
+use apiserver_core::registry::own_write::modify_at;
+use apiserver_core::registry::{Endpoint, Kind, Registry};
 use resources::Status;
 use resources::resource::flowcontrol::GROUP;
 use serde_json::Value;
-
-use crate::cache::Interest;
-use crate::kinds::flow_schema::report_level;
-use crate::registry::own_write::modify_at;
-use crate::registry::{Endpoint, Kind, Registry};
 
 /// Pause after a failed write.
 const RETRY: Duration = Duration::from_secs(10);

@@ -7,13 +7,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::registry::Registry;
+use base::task::BoxFuture;
 use store_contract::{KeyRange, PutRequest, RangeRequest, Store, WatchRequest};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::write::{Existing, ensure};
 use super::{objects, retired};
-use crate::registry::Registry;
 
 const PREFIX: &str = "/registry/masterleases/";
 /// Label in the value of an apiserver that serves nodes the view of network policies.
@@ -41,24 +42,26 @@ impl Peers {
     }
 
     /// Keeps this apiserver in the endpoints until `stop`, then takes it out.
-    pub async fn run(self, stop: CancellationToken) {
-        let mut lease = None;
-        while let Some(outcome) = stop.run_until_cancelled(self.follow(&mut lease)).await {
-            let outcome = match outcome {
-                Ok(()) => continue,
-                Err(store_contract::Error::NoSpace | store_contract::Error::Corrupt) => {
-                    stop.run_until_cancelled(self.serve_unlisted()).await.unwrap_or(Ok(()))
+    pub fn run(self, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut lease = None;
+            while let Some(outcome) = stop.run_until_cancelled(self.follow(&mut lease)).await {
+                let outcome = match outcome {
+                    Ok(()) => continue,
+                    Err(store_contract::Error::NoSpace | store_contract::Error::Corrupt) => {
+                        stop.run_until_cancelled(self.serve_unlisted()).await.unwrap_or(Ok(()))
+                    }
+                    Err(error) => Err(error),
+                };
+                if let Err(error) = outcome {
+                    tracing::warn!(%error, "cannot keep this server in the endpoints of the Service kubernetes");
                 }
-                Err(error) => Err(error),
-            };
-            if let Err(error) = outcome {
-                tracing::warn!(%error, "cannot keep this server in the endpoints of the Service kubernetes");
+                stop.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await;
             }
-            stop.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await;
-        }
-        if let Some(lease) = lease {
-            let _ = tokio::time::timeout(LEAVE_TIMEOUT, self.store.lease_revoke(lease)).await;
-        }
+            if let Some(lease) = lease {
+                let _ = tokio::time::timeout(LEAVE_TIMEOUT, self.store.lease_revoke(lease)).await;
+            }
+        })
     }
 
     /// Counts this apiserver as serving although the store has refused its key, so that its start ends.

@@ -1,7 +1,7 @@
 //! Removal of a permission that earlier releases granted.
 
-use crate::permission::rule::GROUP;
-use crate::registry::{Registry, own_write};
+use apiserver_core::permission::rule::GROUP;
+use apiserver_core::registry::{Registry, own_write};
 
 /// Let every node read all pods, from a cluster's first NetworkPolicy on.
 const BINDING: &str = "coracle:network-policy-nodes";

@@ -2,6 +2,12 @@
 //! what administrators have added stays, and `autoupdate: "false"` protects an object.
 
 use ::objects::fields::{at, ensure, entry, items, map};
+use apiserver_core::authz::default_roles::DefaultRoles;
+use apiserver_core::authz::default_roles::objects::{self, AUTOUPDATE, Object};
+use apiserver_core::clock::time_text;
+use apiserver_core::permission::coverage::uncovered;
+use apiserver_core::permission::rule::{GROUP, Rule};
+use apiserver_core::registry::{Registry, refused};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use resources::Status;
@@ -10,13 +16,7 @@ use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn,
 };
 
-use crate::authz::default_roles::DefaultRoles;
-use crate::authz::default_roles::objects::{self, AUTOUPDATE, Object};
 use crate::bootstrap::BootstrapError;
-use crate::clock::time_text;
-use crate::permission::coverage::uncovered;
-use crate::permission::rule::{GROUP, Rule};
-use crate::registry::{Registry, refused};
 
 /// Writes in one transaction: etcd's default limit. It shrinks for a store with a lower one.
 const BATCH: usize = 128;

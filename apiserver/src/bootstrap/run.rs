@@ -4,6 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::flow_control::suggested;
+use apiserver_core::kinds::service::ServiceNetwork;
+use apiserver_core::registry::Registry;
 use resources::Status;
 use resources::resource::{flowcontrol, priority_class};
 use tokio::sync::watch;
@@ -12,9 +15,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::write::{Existing, ensure};
 use super::{addresses, api_services, objects};
-use crate::flow_control::suggested;
-use crate::kinds::service::ServiceNetwork;
-use crate::registry::Registry;
 
 /// Interval of the repair, as for upstream's kubernetes Service. A round without changes costs a
 /// few look-ups in caches.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use apiserver_core::authz::default_roles::DefaultRoles;
+use apiserver_core::cache::is_damage;
+use apiserver_core::kinds::service::ServiceNetwork;
+
 use super::write::Existing;
 use super::{BootstrapError, Peers, retired, roles, run};
-use crate::authz::default_roles::DefaultRoles;
-use crate::cache::is_damage;
-use crate::kinds::service::ServiceNetwork;
 
 /// Pause between attempts while the store is full.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);

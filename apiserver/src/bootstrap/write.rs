@@ -1,12 +1,12 @@
 //! The server's own writes of objects.
 
+use apiserver_core::registry::own_write::{identity, modify_at, scope};
+use apiserver_core::registry::{Endpoint, Kind, Registry, WriteOptions};
 use objects::fields::text;
 use resources::Status;
 use serde_json::Value;
 
 use super::BootstrapError;
-use crate::registry::own_write::{identity, modify_at, scope};
-use crate::registry::{Endpoint, Kind, Registry, WriteOptions};
 
 /// Policy for an object that exists already.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,13 +1,12 @@
 //! Admission of connections, as the operation CONNECT on their options.
 
+use apiserver_core::admission::Operation;
+use apiserver_core::registry::{Scope, Write, WriteOptions};
+use apiserver_core::request::ResourcePath;
+use apiserver_core::state::State;
 use objects::Identity;
 use resources::Status;
 use serde_json::{Value, json};
-
-use crate::admission::Operation;
-use crate::registry::{Scope, Write, WriteOptions};
-use crate::request::ResourcePath;
-use crate::state::State;
 
 /// Returns the options as webhooks and policies have left them.
 pub async fn admit(

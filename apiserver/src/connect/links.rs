@@ -2,13 +2,12 @@
 
 use std::io::Read;
 
+use apiserver_core::response::Reply;
 use axum::body::Body;
 use flate2::read::GzDecoder;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use http::{HeaderValue, Response};
 use resources::Status;
-
-use crate::response::Reply;
 
 /// Largest page that is rewritten, and so held in memory.
 const MAX_PAGE_BYTES: usize = 16 << 20;

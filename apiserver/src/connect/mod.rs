@@ -9,4 +9,4 @@ mod proxy;
 mod serve;
 
 pub use proxy::NODE_HEADER;
-pub use serve::{is_connect, serve};
+pub use serve::serve;

@@ -1,5 +1,8 @@
 //! `pods/exec`, `pods/attach` and `pods/portforward`.
 
+use apiserver_core::request::{Attributes, Path, Query, ResourcePath};
+use apiserver_core::response::Reply;
+use apiserver_core::state::State;
 use axum::body::Body;
 use http::header::UPGRADE;
 use http::{HeaderMap, Method, Request, StatusCode};
@@ -12,9 +15,6 @@ use serde_json::{Value, json};
 use super::admission::admit;
 use super::serve::relay;
 use crate::logs::{choose_container, kubelet_refusal};
-use crate::request::{Attributes, Path, Query, ResourcePath};
-use crate::response::Reply;
-use crate::state::State;
 
 /// The API's names of the streams, and the kubelet's.
 const STREAMS: [(&str, &str); 4] =

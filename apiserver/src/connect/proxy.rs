@@ -3,6 +3,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use apiserver_core::request::ResourcePath;
+use apiserver_core::response::Reply;
+use apiserver_core::state::State;
+use apiserver_external::outbound::{Destination, ServicePort, Tls};
 use axum::body::Body;
 use axum::response::IntoResponse;
 use certs::{ServerTrust, client_config_trusting};
@@ -16,10 +20,6 @@ use serde_json::Value;
 
 use super::links;
 use super::serve::relay;
-use crate::outbound::{Destination, ServicePort, Tls};
-use crate::request::ResourcePath;
-use crate::response::Reply;
-use crate::state::State;
 
 /// Names the node for a kubelet's server that has several.
 pub const NODE_HEADER: &str = "x-coracle-node";
@@ -152,7 +152,7 @@ async fn of_service(
     let port_name = port_name(&service, target)?;
     let reference =
         ServicePort { namespace: namespace.to_owned(), name: target.name.to_owned(), port: 0 };
-    let slices = reference.slices(&state.registry)?;
+    let slices = state.registry.endpoint_slices(&reference)?;
     let mut endpoints = Vec::new();
     for slice in &slices {
         let port = items(slice, "ports").iter().find(|port| text(port, "name") == port_name);

@@ -1,29 +1,16 @@
 //! Dispatch of connecting requests, and their relay.
 
+use apiserver_core::request::ResourcePath;
+use apiserver_core::response::{Reply, warnings};
+use apiserver_core::state::State;
+use apiserver_core::websocket;
+use apiserver_external::outbound::{self, Destination};
 use axum::body::Body;
 use http::{HeaderMap, Request, Response};
 use objects::Identity;
 
 use super::admission::admit_proxy;
 use super::{pod_streams, proxy};
-use crate::outbound::{self, Destination};
-use crate::request::ResourcePath;
-use crate::response::{Reply, warnings};
-use crate::state::State;
-use crate::websocket;
-
-/// True for a request whose body and response are relayed as they are, without a time limit.
-pub fn is_connect(path: &ResourcePath) -> bool {
-    let is_namespaced = match (path.plural.as_str(), path.subresource.as_str()) {
-        ("pods", "exec" | "attach" | "portforward") | ("pods" | "services", "proxy") => true,
-        ("nodes", "proxy") => false,
-        _ => return false,
-    };
-    path.group.is_empty()
-        && path.version == "v1"
-        && !path.watch
-        && is_namespaced != path.namespace.is_empty()
-}
 
 pub async fn serve(
     state: &State,

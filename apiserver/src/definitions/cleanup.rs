@@ -3,6 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::cache::ResourceCache;
+use apiserver_core::clock::time_text;
+use apiserver_core::registry::own_write::{identity, scope, unless_gone};
+use apiserver_core::registry::{DeleteOptions, Kind, Registry, WriteOptions, refused};
 use resources::Status;
 use resources::custom_resource::definition::CLEANUP_FINALIZER;
 use resources::custom_resource::status::{Condition, is_true, set_condition};
@@ -11,10 +15,6 @@ use serde_json::Value;
 use store_contract::KeyRange;
 
 use super::write::change;
-use crate::cache::ResourceCache;
-use crate::clock::time_text;
-use crate::registry::own_write::{identity, scope, unless_gone};
-use crate::registry::{DeleteOptions, Kind, Registry, WriteOptions, refused};
 
 /// Objects deleted before the next ones are listed.
 const PAGE: i64 = 500;

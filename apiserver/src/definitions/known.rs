@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use apiserver_core::cache::{Entry, Objects};
 use objects::fields::{at, entry, items};
 use resources::custom_resource::definition::CLEANUP_FINALIZER;
 use resources::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
 use resources::custom_resource::{Definition, Names, rows};
 use resources::resource::Resource;
 use serde_json::{Value, json};
-
-use crate::cache::{Entry, Objects};
 
 #[derive(Default)]
 pub struct Known {

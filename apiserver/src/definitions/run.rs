@@ -4,6 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::cache::{Interest, ReflectorError};
+use apiserver_core::clock::time_text;
+use apiserver_core::registry::{Kind, Registry};
 use futures::StreamExt;
 use objects::fields::text;
 use resources::resource::Resource;
@@ -13,9 +16,6 @@ use tokio_util::sync::CancellationToken;
 use super::cleanup::clean_up;
 use super::known::{Known, NewStatus, Plan};
 use super::write::{GROUP, PLURAL, change};
-use crate::cache::{Interest, ReflectorError};
-use crate::clock::time_text;
-use crate::registry::{Kind, Registry};
 
 /// Statuses written at a time: many definitions come together when something is installed.
 const WRITERS: usize = 16;

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
+use apiserver_core::registry::own_write::{identity, scope, unless_gone};
+use apiserver_core::registry::{Endpoint, Kind, Registry, WriteOptions};
 use resources::Status;
 use serde_json::Value;
-
-use crate::registry::own_write::{identity, scope, unless_gone};
-use crate::registry::{Endpoint, Kind, Registry, WriteOptions};
 
 pub const GROUP: &str = "apiextensions.k8s.io";
 pub const PLURAL: &str = "customresourcedefinitions";

@@ -7,14 +7,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use apiserver_core::api_service::Remotes;
+use apiserver_core::negotiation::{Accept, MediaType};
 use bytes::Bytes;
 use objects::fields::{items, text};
 use resources::resource::Resource;
 use serde_json::Value;
 
 use super::{Versions, aggregated, legacy, remote};
-use crate::api_service::Remotes;
-use crate::negotiation::{Accept, MediaType};
 
 /// Parameters of the aggregated documents' media types.
 const AGGREGATED_V2: &str = ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";

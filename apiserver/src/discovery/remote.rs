@@ -2,12 +2,11 @@
 
 use std::cmp::Reverse;
 
+use apiserver_core::api_service::{Remote, Remotes};
 use objects::fields::{flag, items, number, text};
 use resources::custom_resource::definition::priority;
 use resources::resource::apiregistration::{GROUP, api_service};
 use serde_json::{Value, json};
-
-use crate::api_service::{Remote, Remotes};
 
 /// Priority of the group of APIServices, which has none itself: it stays first.
 const FIRST: i64 = i64::MAX;

@@ -1,15 +1,15 @@
 //! The file of `--encryption-provider-config`.
 
+use apiserver_core::encryption::{Cipher, MARK};
+use apiserver_external::config_file::file::{CONFIGURATION, document, each, require, typed};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::{items, text};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::cipher::Cipher;
-use super::keys::{Keys, MARK, Provider};
+use super::keys::{Keys, Provider};
 use super::kms::Kms;
-use crate::config_file::file::{CONFIGURATION, document, each, require, typed};
 
 const KIND: &str = "EncryptionConfiguration";
 

@@ -3,29 +3,24 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use apiserver_core::cache::{Decrypt, Remake};
+use apiserver_core::encryption::{Cipher, Keyring, MARK, is_encrypted};
+use apiserver_external::config_file::FileError;
+use apiserver_external::config_file::followed::Followed;
 use arc_swap::{ArcSwap, ArcSwapOption};
 use async_trait::async_trait;
 use aws_lc_rs::hmac;
 use base::file::{PRIVATE, Survives};
+use base::task::BoxFuture;
 use bytes::Bytes;
 
-use super::cipher::Cipher;
 use super::configuration::parse;
 use super::kms::{Error, Kms};
 use super::servers::BOOKKEEPING;
 use super::table::{Choice, Table};
-use crate::cache::{Decrypt, Remake};
-use crate::config_file::FileError;
-use crate::config_file::followed::Followed;
 
-/// The start of every encrypted value.
-pub const MARK: &str = "k8s:enc:";
 /// The ID of the provider that stores clear text.
 pub const IDENTITY: &str = "identity";
-
-pub fn is_encrypted(value: &[u8]) -> bool {
-    value.starts_with(MARK.as_bytes())
-}
 
 pub enum Provider {
     Identity,
@@ -233,41 +228,28 @@ impl Encryption {
         [self.etcd_prefix.as_bytes(), key.strip_prefix(b"/registry").unwrap_or(key)].concat()
     }
 
-    /// The result of the last probes; `None` without KMS plug-ins.
-    pub(crate) fn kms_health(&self) -> Option<Result<(), String>> {
-        let keys = self.keys();
-        let plugins = keys.plugins();
-        let failure = plugins.iter().find_map(|kms| kms.failure());
-        (!plugins.is_empty()).then(|| failure.map_or(Ok(()), |error| Err(error.to_string())))
-    }
-
     /// The clear text of a value, for a program that reads a store by itself. `None` if no key opens it.
-    pub async fn reveal(
-        &self,
-        key: &[u8],
+    pub fn reveal<'a>(
+        &'a self,
+        key: &'a [u8],
         mut value: Bytes,
-    ) -> Result<Option<Bytes>, store_contract::Error> {
-        self.open(key, &mut value).await?;
-        Ok(Some(value).filter(|value| !value.starts_with(MARK.as_bytes())))
-    }
-
-    /// The same for a value of the journal, which may be older than the encryption.
-    pub(crate) async fn reveal_former(
-        &self,
-        key: &[u8],
-        value: Bytes,
-    ) -> Result<Option<Bytes>, store_contract::Error> {
-        if is_encrypted(&value) { self.reveal(key, value).await } else { Ok(Some(value)) }
+    ) -> BoxFuture<'a, Result<Option<Bytes>, store_contract::Error>> {
+        Box::pin(async move {
+            self.open(key, &mut value).await?;
+            Ok(Some(value).filter(|value| !value.starts_with(MARK.as_bytes())))
+        })
     }
 
     /// The value as such a program has to store it.
-    pub async fn conceal(
-        &self,
-        key: &[u8],
+    pub fn conceal<'a>(
+        &'a self,
+        key: &'a [u8],
         mut value: Bytes,
-    ) -> Result<Bytes, store_contract::Error> {
-        self.seal(key, &mut value).await?;
-        Ok(value)
+    ) -> BoxFuture<'a, Result<Bytes, store_contract::Error>> {
+        Box::pin(async move {
+            self.seal(key, &mut value).await?;
+            Ok(value)
+        })
     }
 
     pub(super) async fn seal(&self, key: &[u8], value: &mut Bytes) -> Result<(), Error> {
@@ -299,6 +281,32 @@ impl Encryption {
         let stored = std::mem::replace(value, plain);
         let provider = keys.providers(key).nth(position);
         Ok(provider.and_then(|provider| provider.reopener(place, &stored)))
+    }
+}
+
+#[async_trait]
+impl Keyring for Encryption {
+    async fn conceal_former(
+        &self,
+        key: &[u8],
+        value: Bytes,
+    ) -> Result<Bytes, store_contract::Error> {
+        self.conceal(key, value).await
+    }
+
+    async fn reveal_former(
+        &self,
+        key: &[u8],
+        value: Bytes,
+    ) -> Result<Option<Bytes>, store_contract::Error> {
+        if is_encrypted(&value) { self.reveal(key, value).await } else { Ok(Some(value)) }
+    }
+
+    fn kms_health(&self) -> Option<Result<(), String>> {
+        let keys = self.keys();
+        let plugins = keys.plugins();
+        let failure = plugins.iter().find_map(|kms| kms.failure());
+        (!plugins.is_empty()).then(|| failure.map_or(Ok(()), |error| Err(error.to_string())))
     }
 }
 

@@ -2,7 +2,6 @@
 //! clear text; the log, snapshots, backups and etcd clients do not. The caches hold the cipher text, and
 //! decrypt it for each reader.
 
-mod cipher;
 mod configuration;
 mod keys;
 mod kms;
@@ -14,8 +13,8 @@ mod stored;
 mod table;
 
 pub use configuration::generate_configuration;
-pub use keys::{Encryption, is_encrypted};
+pub use keys::Encryption;
 pub use layer::Encrypted;
-pub use rewrite::{ChangeError, REWRITE_DONE, REWRITE_KEY, find_undecryptable, order_erasure};
+pub use rewrite::{ChangeError, find_undecryptable};
 pub use rotation::Rotation;
 pub use servers::{KEY_REPORTS, ROSTER, Servers};

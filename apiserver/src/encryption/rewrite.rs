@@ -4,27 +4,21 @@
 //! The former values stay in the store's history and files. [`REWRITE_KEY`] tells the store's owner when they
 //! can be erased. It is set before the first write too, so that a crash after the last one is not forgotten.
 
+use apiserver_core::cache::{DamagedObject, read_value};
+use apiserver_core::encryption::{MARK, REWRITE_BEGUN, REWRITE_DONE, REWRITE_KEY, is_encrypted};
+use apiserver_core::journal::{Editor, Journal, Record, Search};
+use apiserver_core::registry::Registry;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use store_contract::{
-    Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
-    Store, Txn,
+    Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Store, Txn,
 };
 
 use super::Encrypted;
-use super::keys::{Keys, MARK, Provider, is_encrypted};
+use super::keys::{Keys, Provider};
 use super::kms;
 use super::table::Refusal;
-use crate::cache::{DamagedObject, read_value};
-use crate::journal::{Editor, Journal, Record, Search};
-use crate::registry::Registry;
-
-/// The key in the store, beside the objects, with the progress of the last rewrite.
-pub const REWRITE_KEY: &str = "encryption_rewrite_key";
-/// Its value after a rewrite. No object has a former key from the revision of that write on.
-pub const REWRITE_DONE: &str = "done";
-const REWRITE_BEGUN: &str = "begun";
 
 /// Values that are read, and rewritten, at a time.
 pub const PAGE: i64 = 64;
@@ -131,26 +125,6 @@ async fn note(store: &dyn Store, progress: &'static str) -> Result<(), store_con
     let put =
         PutRequest { key: REWRITE_KEY.into(), value: progress.into(), ..PutRequest::default() };
     store.put(put).await.map(drop)
-}
-
-/// Lets the store's members erase from their files what has been overwritten. A rewrite that is under way does so at
-/// its end.
-pub async fn order_erasure(store: &dyn Store) -> Result<(), store_contract::Error> {
-    let is_begun = Compare {
-        range: KeyRange::single(REWRITE_KEY),
-        result: CompareResult::Equal,
-        target: CompareTarget::Value(REWRITE_BEGUN.into()),
-    };
-    let done =
-        PutRequest { key: REWRITE_KEY.into(), value: REWRITE_DONE.into(), ..PutRequest::default() };
-    store
-        .txn(Txn {
-            compare: vec![is_begun],
-            success: Vec::new(),
-            failure: vec![RequestOp::Put(done)],
-        })
-        .await
-        .map(drop)
 }
 
 /// Gives the journal's former values the first key. One that no key opens stays, for that key may come back.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::journal::Journal;
 use futures::future::join_all;
 
 use super::Encrypted;
@@ -12,7 +13,6 @@ use super::kms::Kms;
 use super::rewrite::ChangeError;
 use super::servers::Servers;
 use super::table::{Choice, Table};
-use crate::journal::Journal;
 
 /// Interval of checks of a file that is reloaded, and of the servers that this one waits for.
 const TICK: Duration = Duration::from_secs(1);

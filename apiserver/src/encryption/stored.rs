@@ -1,15 +1,16 @@
 //! The search for stored values that an edited configuration would no longer read.
 
+use apiserver_core::cache::read_value;
+use apiserver_core::encryption::is_encrypted;
+use apiserver_core::journal::{Editor, Journal, Record, Search};
 use async_trait::async_trait;
 use bytes::Bytes;
 use store_contract::{KeyRange, RangeRequest};
 
-use super::keys::{Keys, Provider, is_encrypted};
+use super::keys::{Keys, Provider};
 use super::rewrite::{ChangeError, PAGE};
 use super::table::Refusal;
 use super::{Encrypted, Encryption, kms};
-use crate::cache::read_value;
-use crate::journal::{Editor, Journal, Record, Search};
 
 impl Encrypted {
     /// Fails if the keys in use read an object, or a former value in the journal, that `new` does not.

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use apiserver_core::request::Query;
+use apiserver_core::response::{PLAIN_TEXT, typed_response};
+use apiserver_core::state::State;
 use axum::body::Body;
 use http::{HeaderValue, Response};
-
-use crate::request::Query;
-use crate::response::{PLAIN_TEXT, typed_response};
-use crate::state::State;
 
 /// Time limit of the store's health check, as upstream.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::fields::Field;
 
-pub const GROUP: &str = "history.coracle.io";
+pub const GROUP: &str = apiserver_core::auxiliary::HISTORY_GROUP;
 pub const PREFIX: &str = "/apis/history.coracle.io/v1";
 /// Changes in one response.
 pub const MAX_LIMIT: usize = 1000;

@@ -5,12 +5,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use apiserver_core::journal::{Action, Record, Search, Term, View};
+use apiserver_core::registry::refused;
 use resources::Status;
 use resources::status::Reason;
 
 use super::MAX_RESTORE_BYTES;
-use crate::journal::{Action, Record, Search, Term, View};
-use crate::registry::refused;
 
 /// Owners can form a circle.
 const MAX_DEPTH: usize = 16;

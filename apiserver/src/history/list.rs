@@ -9,6 +9,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::{Action, Record, Search, Term, View};
+use apiserver_core::registry::refused;
 use bytes::Bytes;
 use resources::Status;
 use serde_json::Value;
@@ -19,9 +22,6 @@ use super::fields::{self, hide_secrets};
 use super::rights::Rights;
 use super::selection::Selection;
 use super::states::{States, recorded_part};
-use crate::call::Call;
-use crate::journal::{Action, Record, Search, Term, View};
-use crate::registry::refused;
 
 const DEFAULT_LIMIT: usize = 50;
 /// A page ends once its former values have this size.

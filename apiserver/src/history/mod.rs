@@ -15,5 +15,5 @@ mod states;
 mod undo;
 mod volumes;
 
-pub use serve::MAX_RESTORE_BYTES;
-pub(crate) use serve::{is_restore, serve};
+pub use apiserver_core::auxiliary::MAX_RESTORE_BYTES;
+pub(crate) use serve::serve;

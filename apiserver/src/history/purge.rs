@@ -1,5 +1,8 @@
 //! The erasure of former values. The records stay, so that no purge hides who has changed what.
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::{Editor, Journal, Record, Search};
+use apiserver_core::registry::refused;
 use async_trait::async_trait;
 use bytes::Bytes;
 use resources::Status;
@@ -7,9 +10,6 @@ use resources::Status;
 use super::api::Purged;
 use super::rights::Rights;
 use super::selection::Selection;
-use crate::call::Call;
-use crate::journal::{Editor, Journal, Record, Search};
-use crate::registry::refused;
 
 struct Eraser<'c> {
     journal: &'c Journal,

@@ -2,13 +2,13 @@
 
 use std::collections::HashMap;
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::Record;
+use apiserver_core::permission::refusal;
+use apiserver_core::request::{Attributes, Path, ResourcePath};
 use resources::Status;
 
 use super::api::{self, Object};
-use crate::call::Call;
-use crate::journal::Record;
-use crate::permission::refusal;
-use crate::request::{Attributes, Path, ResourcePath};
 
 /// Answers that a request remembers.
 const REMEMBERED: usize = 4096;

@@ -1,10 +1,9 @@
 //! The records that a request names: those of an object, of a namespace or of a user.
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::{Record, Search, Term};
 use resources::Status;
 use resources::resource::Resource;
-
-use crate::call::Call;
-use crate::journal::{Record, Search, Term};
 
 /// `KIND/NAME`, with any name of the kind that kubectl takes.
 pub(super) struct Reference {

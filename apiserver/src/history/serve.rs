@@ -1,20 +1,13 @@
 //! Dispatch of the group's requests.
 
+use apiserver_core::call::Call;
+use apiserver_core::request::ResourcePath;
+use apiserver_core::response::{Reply, json_response};
 use resources::Status;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{api, list, purge, undo, volumes};
-use crate::call::Call;
-use crate::request::{Path, ResourcePath};
-use crate::response::{Reply, json_response};
-
-/// Limit of the objects of one restore, and of the former values of one undo.
-pub const MAX_RESTORE_BYTES: usize = 128 << 20;
-
-pub fn is_restore(path: &Path) -> bool {
-    matches!(path, Path::Resource(path) if path.group == api::GROUP && path.plural == "restores")
-}
+use super::{list, purge, undo, volumes};
 
 pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let ResourcePath { version, plural, namespace, name, subresource, .. } = &call.path;

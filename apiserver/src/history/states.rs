@@ -3,6 +3,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use apiserver_core::cache::read_value;
+use apiserver_core::journal::{Action, Record, Search, Term, View};
+use apiserver_core::registry::{Registry, refused};
 use bytes::Bytes;
 use objects::fields::at_mut;
 use resources::Status;
@@ -10,9 +13,6 @@ use serde_json::Value;
 use store_contract::KeyRange;
 
 use super::api::{self, Change, Object};
-use crate::cache::read_value;
-use crate::journal::{Action, Record, Search, Term, View};
-use crate::registry::{Registry, refused};
 
 impl From<&Record> for Object {
     fn from(record: &Record) -> Self {

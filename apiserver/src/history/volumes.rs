@@ -1,5 +1,9 @@
 //! The nodes' bins of released volumes, as their kubelets announce them.
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::{Record, Search, Term};
+use apiserver_core::registry::{Endpoint, Scope, WriteOptions, refused};
+use apiserver_core::request::ResourcePath;
 use jiff::Timestamp;
 use objects::fields::{ensure, entry};
 use objects::local_volume::{self, BIN, Bin, PREFIX, PURGE};
@@ -9,10 +13,6 @@ use serde_json::Value;
 
 use super::api::{Volume, Volumes};
 use super::rights::{Rights, path_of};
-use crate::call::Call;
-use crate::journal::{Record, Search, Term};
-use crate::registry::{Endpoint, Scope, WriteOptions, refused};
-use crate::request::ResourcePath;
 
 pub(super) fn bin_of(node: &Value) -> Bin {
     local_volume::bin(entry(node, "metadata.annotations", BIN))

@@ -2,6 +2,13 @@
 
 use std::time::Duration;
 
+use apiserver_core::cache::read_value;
+use apiserver_core::call::Call;
+use apiserver_core::registry::{Kind, parse};
+use apiserver_core::request::Query;
+use apiserver_core::response::{Reply, typed_response};
+use apiserver_core::websocket;
+use apiserver_external::outbound::{self, Destination, relay};
 use axum::body::Body;
 use futures::StreamExt;
 use futures::future::ready;
@@ -14,13 +21,6 @@ use resources::Status;
 use resources::status::Reason;
 
 use super::container::choose;
-use crate::cache::read_value;
-use crate::call::Call;
-use crate::outbound::{self, Destination, relay};
-use crate::registry::{Kind, parse};
-use crate::request::Query;
-use crate::response::{Reply, typed_response};
-use crate::websocket;
 
 /// Time limit for the connection and the head of the response.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -8,6 +8,7 @@ use std::num::NonZeroU32;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use apiserver_external::config_file::file::{document, require, typed};
 use objects::fields::text;
 use resources::Status;
 use resources::status::Reason;
@@ -16,7 +17,6 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{Lister, Request};
-use crate::config_file::file::{document, require, typed};
 
 /// Buckets of a limit without `cacheSize`, as upstream.
 const DEFAULT_BUCKETS: usize = 4096;

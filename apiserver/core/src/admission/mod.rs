@@ -7,7 +7,7 @@
 //!
 //! The order is upstream's (namespace lifecycle first, so that a missing namespace is the first
 //! error). Mutating plug-ins run before the validation of the object, validating ones after it. In each
-//! phase, the policies and webhooks of `dynamic` follow them.
+//! phase, the policies and webhooks of [`DynamicAdmission`](crate::registry::DynamicAdmission) follow them.
 
 mod always_pull_images;
 mod annotations;
@@ -20,7 +20,6 @@ mod default_toleration_seconds;
 mod deny_external_ips;
 mod device_admin_access;
 mod device_status;
-pub(crate) mod dynamic;
 mod event_rate_limit;
 mod host_key;
 mod limit_ranger;
@@ -46,7 +45,7 @@ mod taint_nodes_by_condition;
 mod testing;
 mod trust_bundle_attest;
 
-pub(crate) use annotations::{annotate, with_annotations};
+pub use annotations::{annotate, with_annotations};
 pub use chain::{ChoiceError, Phase, Plugins};
 pub use request::{Lister, Operation, Request};
 pub use settings::Settings;

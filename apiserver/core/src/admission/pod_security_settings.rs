@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use apiserver_external::config_file::file::{document, require, typed};
 use resources::resource::pod_security::{Level, Policy};
 use serde::Deserialize;
-
-use crate::config_file::file::{document, require, typed};
 
 #[derive(Default)]
 pub struct PodSecuritySettings {

@@ -2,22 +2,22 @@
 
 use std::path::{Path, PathBuf};
 
+use apiserver_external::config_file::FileError;
+use apiserver_external::config_file::file::{self, CONFIGURATION, document, each, require, typed};
+use apiserver_external::webhook::users::WebhookUsers;
 use base::error::chain;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::event_rate_limit::{self, Limit};
 use super::pod_security_settings::PodSecuritySettings;
-use crate::config_file::FileError;
-use crate::config_file::file::{self, CONFIGURATION, document, each, require, typed};
-use crate::webhook::users::WebhookUsers;
 
 #[derive(Default)]
 pub struct Settings {
     pub(crate) pod_security: PodSecuritySettings,
     pub(super) event_limits: Vec<Limit>,
-    pub(crate) mutating_users: WebhookUsers,
-    pub(crate) validating_users: WebhookUsers,
+    pub mutating_users: WebhookUsers,
+    pub validating_users: WebhookUsers,
 }
 
 #[derive(Deserialize)]

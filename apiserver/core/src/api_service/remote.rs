@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use apiserver_external::outbound::{self, Destination, ServicePort, Tls, trusting_bundle};
 use bytes::Bytes;
 use certs::{
     ClientConfigFiles, LiveClient, PairFiles, Protocol, ServerTrust, Trust, client_config_trusting,
@@ -12,8 +13,6 @@ use resources::resource::apiregistration::GROUP;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use serde_json::Value;
-
-use crate::outbound::{self, Destination, ServicePort, Tls, trusting_bundle};
 
 /// By the name of the APIService, `v1beta1.metrics.k8s.io`.
 pub type Remotes = BTreeMap<String, Arc<Remote>>;

@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use apiserver_external::config_file::{FileError, file};
+use apiserver_external::webhook::kubeconfig;
 use tokio_util::sync::CancellationToken;
 
 use super::LogFile;
 use super::policy::Policy;
 use super::webhook::Batches;
-use crate::config_file::{FileError, file};
-use crate::webhook::kubeconfig;
 
 pub struct Audit {
     pub(super) policy: Policy,
@@ -53,7 +53,7 @@ impl Audit {
     }
 
     /// Sends events to the webhook until `stopping`.
-    pub(crate) async fn run(self: Arc<Self>, stopping: CancellationToken) {
+    pub async fn run(self: Arc<Self>, stopping: CancellationToken) {
         if let Some(webhook) = &self.webhook {
             webhook.run(stopping).await;
         }

@@ -1,8 +1,8 @@
 //! The audit policy: the first rule that matches a request says how much of it is recorded.
 
+use apiserver_external::config_file::file::{document, each, require, typed};
 use serde::Deserialize;
 
-use crate::config_file::file::{document, each, require, typed};
 use crate::permission::rule::path_matches;
 use crate::request::{Attributes, Path, ResourcePath};
 

@@ -4,12 +4,11 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use apiserver_external::outbound::Webhook;
 use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
-
-use crate::outbound::Webhook;
 
 /// Room for some 30,000 events without bodies.
 const MAX_QUEUED_BYTES: usize = 32 << 20;

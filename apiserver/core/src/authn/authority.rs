@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use apiserver_external::config_file::FileError;
+use apiserver_external::config_file::followed::Followed;
 use certs::cluster::Bundle;
 use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
@@ -10,9 +12,6 @@ use certs::{Authorities, RevocationFile};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
-
-use crate::config_file::FileError;
-use crate::config_file::followed::Followed;
 
 pub struct AuthorityFile {
     trusted: Box<dyn Fn() -> Arc<Trusted> + Send + Sync>,
@@ -62,7 +61,7 @@ impl AuthorityFile {
     }
 
     /// The certificates alone, even if the file has a key too.
-    pub(crate) fn pem(&self) -> String {
+    pub fn pem(&self) -> String {
         (self.trusted)().pem.clone()
     }
 

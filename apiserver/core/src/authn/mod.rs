@@ -9,7 +9,6 @@ mod authority;
 mod bearer;
 mod bootstrap_token;
 mod front_proxy;
-mod jwt;
 mod request;
 mod service_account;
 mod settings;
@@ -20,9 +19,8 @@ mod webhook;
 
 pub use authority::AuthorityFile;
 pub use front_proxy::FrontProxy;
-pub use jwt::Providers;
 pub use request::{Authenticator, Holder, authenticate, authenticate_token};
-pub use settings::{Anonymous, Authentication};
+pub use settings::Authentication;
 pub use token_file::TokenFile;
 pub use user::{read_user, user_info};
 pub use webhook::TokenWebhook;

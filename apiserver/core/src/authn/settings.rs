@@ -1,8 +1,9 @@
 //! The configured ways to authenticate.
 
+use apiserver_external::oidc::{Anonymous, Providers};
 use rustls::pki_types::CertificateDer;
 
-use super::{AuthorityFile, FrontProxy, Providers, TokenFile, TokenWebhook};
+use super::{AuthorityFile, FrontProxy, TokenFile, TokenWebhook};
 use crate::tokens::Issuer;
 
 #[derive(Default)]
@@ -27,22 +28,5 @@ impl Authentication {
 
     pub(crate) fn is_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
         self.accepts_proxies && self.front_proxy.as_ref().is_some_and(|proxy| proxy.is_proxy(chain))
-    }
-}
-
-/// The paths on which a request without credentials is `system:anonymous`; on others it gets 401.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Anonymous {
-    #[default]
-    Everywhere,
-    Only(Vec<String>),
-}
-
-impl Anonymous {
-    pub(super) fn includes(&self, path: &str) -> bool {
-        match self {
-            Self::Everywhere => true,
-            Self::Only(paths) => paths.iter().any(|listed| listed == path),
-        }
     }
 }

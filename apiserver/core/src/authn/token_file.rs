@@ -3,10 +3,9 @@
 use std::collections::HashMap;
 use std::path::Path;
 
+use apiserver_external::config_file::file::{self, FileError};
 use aws_lc_rs::digest::{SHA256, digest};
 use objects::Identity;
-
-use crate::config_file::file::{self, FileError};
 
 /// Users by the hash of their token, so that the time of a look-up tells nothing about tokens.
 pub struct TokenFile(HashMap<Vec<u8>, Identity>);

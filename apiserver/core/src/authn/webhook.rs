@@ -1,14 +1,14 @@
 //! Authentication of tokens by a webhook.
 
+use apiserver_external::config_file::FileError;
+use apiserver_external::webhook::ReviewSettings;
+use apiserver_external::webhook::reviewer::Reviewer;
 use objects::fields::flag;
 use resources::resource::authentication::GROUP;
 use serde_json::json;
 
 use super::{Holder, read_user};
-use crate::config_file::FileError;
 use crate::permission::rule::texts;
-use crate::webhook::ReviewSettings;
-use crate::webhook::reviewer::Reviewer;
 
 pub struct TokenWebhook(Reviewer);
 

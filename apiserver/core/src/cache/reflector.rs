@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use base::memory::Budget;
+use base::task::BoxFuture;
 use bytes::Bytes;
 use store_contract::{
     Event, EventType, KeyRange, KeyValue, RangeRequest, WATCH_CHANNEL_CAPACITY, WatchItem,
@@ -267,25 +268,31 @@ impl Reflector {
 
     /// Applies the store's events until cancelled. After an interruption it goes on, or loads again if
     /// history was lost.
-    pub async fn run(self: Arc<Self>, mut watcher: Watcher, cancel: CancellationToken) {
-        let mut replacements = self.waiting.lock().await;
-        loop {
-            let interrupted = tokio::select! {
-                () = cancel.cancelled() => return replacements.close(),
-                interrupted = self.follow(&mut watcher, &mut replacements) => interrupted,
-            };
-            tracing::warn!(?interrupted, "the store's watch ended; it is opened again");
-            watcher = loop {
-                tokio::select! {
+    pub fn run(
+        self: Arc<Self>,
+        mut watcher: Watcher,
+        cancel: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut replacements = self.waiting.lock().await;
+            loop {
+                let interrupted = tokio::select! {
                     () = cancel.cancelled() => return replacements.close(),
-                    () = tokio::time::sleep(RESTART_PAUSE) => {}
-                }
-                match self.resume(&interrupted).await {
-                    Ok(watcher) => break watcher,
-                    Err(error) => tracing::warn!(%error, "the registry is not readable yet"),
-                }
-            };
-        }
+                    interrupted = self.follow(&mut watcher, &mut replacements) => interrupted,
+                };
+                tracing::warn!(?interrupted, "the store's watch ended; it is opened again");
+                watcher = loop {
+                    tokio::select! {
+                        () = cancel.cancelled() => return replacements.close(),
+                        () = tokio::time::sleep(RESTART_PAUSE) => {}
+                    }
+                    match self.resume(&interrupted).await {
+                        Ok(watcher) => break watcher,
+                        Err(error) => tracing::warn!(%error, "the registry is not readable yet"),
+                    }
+                };
+            }
+        })
     }
 
     async fn follow(

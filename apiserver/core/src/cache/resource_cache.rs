@@ -354,6 +354,10 @@ impl ResourceCache {
         self.read().objects.all.len()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     /// The cursor after `revision`, and true if changes follow it already.
     pub fn cursor_after(&self, revision: i64) -> Result<(Cursor, bool), Lagged> {
         let state = self.read();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
+use base::task::BoxFuture;
 use http::{HeaderValue, Request, Response, Uri};
 use objects::Identity;
 use tower::ServiceExt;
@@ -18,19 +19,21 @@ use crate::state::State;
 /// The part of a request's path that may be recorded; `None` for a request that goes on to the chain.
 pub type RecordedPath = fn(&str) -> Option<&str>;
 
-pub async fn audited(
+pub fn audited(
     state: Arc<State>,
     router: Router,
     recorded: RecordedPath,
     request: Request<Body>,
-) -> Response<Body> {
-    let begun = begin(&state, recorded, &request);
-    let Ok(mut response) = router.oneshot(request).await;
-    let Some((record, id)) = begun else { return response };
-    if let Ok(id) = HeaderValue::try_from(id) {
-        response.headers_mut().insert(AUDIT_ID, id);
-    }
-    record.responds(response)
+) -> BoxFuture<'static, Response<Body>> {
+    Box::pin(async move {
+        let begun = begin(&state, recorded, &request);
+        let Ok(mut response) = router.oneshot(request).await;
+        let Some((record, id)) = begun else { return response };
+        if let Ok(id) = HeaderValue::try_from(id) {
+            response.headers_mut().insert(AUDIT_ID, id);
+        }
+        record.responds(response)
+    })
 }
 
 /// The record and its id, if the policy asks for the request.

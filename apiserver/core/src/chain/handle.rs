@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use axum::Router;
 use axum::body::Body;
 use futures::FutureExt;
 use http::header::ACCEPT;
@@ -25,12 +26,17 @@ use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, want
 use crate::request::{self, Head, Path, Query, verb};
 use crate::response::{Reply, status_response, warnings};
 use crate::state::State;
-use crate::{aggregation, connect, history, intercept, nonresource, resource_metrics, rest};
+use crate::{auxiliary, intercept, rest};
 
 pub(super) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
+/// The whole API as a service.
+pub fn router(state: Arc<State>) -> Router {
+    Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
+}
+
 /// Answers any request. Never fails: every error becomes a response.
-pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body> {
+async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body> {
     let path = Path::parse(request.uri().path());
     let query = Query::parse(request.uri().query());
     let path = rest::redirect(path, request.method(), &query, request.headers());
@@ -79,7 +85,7 @@ async fn respond(
     });
     let mut response = passage.leave(response.unwrap_or_else(|status| status_response(&status)));
     let failed = response.status().is_client_error() || response.status().is_server_error();
-    let is_verbatim = matches!(&path, Path::Resource(path) if connect::is_connect(path));
+    let is_verbatim = matches!(&path, Path::Resource(path) if auxiliary::is_connect(path));
     if failed && !is_verbatim {
         let accept = accept.as_ref().and_then(|value| value.to_str().ok());
         response = encode_as(Accept::parse(accept).error_type(), response).await;
@@ -125,32 +131,32 @@ async fn answer(
         headers: request.headers(),
         extensions: request.extensions(),
         is_long_running: is_long_running(verb, path)
-            || matches!(path, Path::Resource(path) if connect::is_connect(path)),
+            || matches!(path, Path::Resource(path) if auxiliary::is_connect(path)),
     };
     let identity = passage.enter(state, &head).await?;
     let deadline = deadline(query.get("timeout"), state.request_timeout)?;
     if let Path::Resource(path) = path
-        && connect::is_connect(path)
+        && auxiliary::is_connect(path)
     {
-        return connect::serve(state, path, &identity, request).await;
+        return state.auxiliary.connect(state, path, &identity, request).await;
     }
     if state.interception.get().is_some() && matches!(path, Path::Resource(_)) {
         Box::pin(intercepted::admit(state)).await;
     }
     let mut warnings = Vec::new();
     let work = async {
-        if let Some(remote) = aggregation::route(&state.registry, &uri_path) {
+        if let Some(remote) = auxiliary::aggregated_api(&state.registry, &uri_path) {
             note_end(End::Relayed);
-            return aggregation::proxy(state, &remote, &identity, request).await;
+            return state.auxiliary.aggregated(state, &remote, &identity, request).await;
         }
         let (mut parts, body) = request.into_parts();
-        if resource_metrics::serves(state, &uri_path) {
-            return Box::pin(resource_metrics::serve(state, parts.method, parts.uri)).await;
+        if auxiliary::is_resource_metrics(state, &uri_path) {
+            return state.auxiliary.resource_metrics(state, parts.method, parts.uri).await;
         }
-        let is_restore = history::is_restore(path);
+        let is_restore = auxiliary::is_restore(path);
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),
-            _ if is_restore => body::read_up_to(body, history::MAX_RESTORE_BYTES).await?,
+            _ if is_restore => body::read_up_to(body, auxiliary::MAX_RESTORE_BYTES).await?,
             _ => body::read(body).await?,
         };
         // A restore's body has Secrets. Each of its writes is audited by itself.
@@ -158,7 +164,7 @@ async fn answer(
             passage.received(&parts.headers, &body);
         }
         match path {
-            Path::Other => nonresource::serve(state, &parts, &uri_path, &query).await,
+            Path::Other => state.auxiliary.nonresource(state, &parts, &uri_path, &query).await,
             Path::Resource(path) => {
                 let call = Call {
                     state: state.clone(),

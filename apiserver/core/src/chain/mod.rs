@@ -15,4 +15,4 @@ mod intercepted;
 
 pub use beside::{RecordedPath, audited};
 pub use controls::for_administrators;
-pub use handle::handle;
+pub use handle::router;

@@ -1,5 +1,5 @@
 //! The journal of changes: author, time and former value of each, as ordinary keys of the store
-//! ([adr/0110](../../../docs/adr/0110-the-journal-is-keys-of-the-store.md)).
+//! ([adr/0110](../../../../docs/adr/0110-the-journal-is-keys-of-the-store.md)).
 //!
 //! ```text
 //! a write ── one transaction ──► the object, and fresh/TIME-N     one record

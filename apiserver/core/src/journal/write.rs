@@ -14,12 +14,12 @@ use super::keys::{Folder, Keys};
 use super::record::Record;
 use super::settings::Settings;
 use crate::clock::SharedSources;
-use crate::encryption::Encryption;
+use crate::encryption::Keyring;
 
 pub struct Journal {
     /// Below the encryption, which goes by the key of a record's object.
     pub(super) store: Arc<dyn Store>,
-    pub(super) encryption: Option<Arc<Encryption>>,
+    pub(super) encryption: Option<Arc<dyn Keyring>>,
     pub settings: Settings,
     pub(super) quota: u64,
     pub(super) sources: SharedSources,
@@ -62,7 +62,7 @@ pub struct Staged {
 impl Journal {
     pub fn new(
         store: Arc<dyn Store>,
-        encryption: Option<Arc<Encryption>>,
+        encryption: Option<Arc<dyn Keyring>>,
         settings: Settings,
         quota: u64,
         sources: SharedSources,
@@ -87,7 +87,7 @@ impl Journal {
         if form == Form::Omitted {
             record.former.clear();
         } else if let Some(encryption) = &self.encryption {
-            record.former = encryption.conceal(&record.key, record.former).await?;
+            record.former = encryption.conceal_former(&record.key, record.former).await?;
         }
         if form == Form::Apart {
             let bytes = i64::try_from(record.former.len()).unwrap_or(i64::MAX);

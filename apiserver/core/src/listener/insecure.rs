@@ -8,6 +8,7 @@ use std::net::IpAddr;
 
 use axum::Router;
 use axum::body::Body;
+use base::task::BoxFuture;
 use http::header::{HOST, ORIGIN};
 use http::uri::Authority;
 use http::{HeaderMap, HeaderName, Request, Response, Uri};
@@ -25,12 +26,18 @@ use crate::response::status_response;
 const USER: &str = "system:unsecured";
 
 /// Serves until `cancel`; then no connection is accepted, and running requests finish.
-pub async fn serve_insecure(listener: TcpListener, router: Router, cancel: CancellationToken) {
-    let service = move |_: &Client| {
-        let router = router.clone();
-        tower::service_fn(move |request| answer(router.clone(), request))
-    };
-    http_server::serve(listener, Security::Plain, Limits::DEFAULT, service, cancel).await;
+pub fn serve_insecure(
+    listener: TcpListener,
+    router: Router,
+    cancel: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let service = move |_: &Client| {
+            let router = router.clone();
+            tower::service_fn(move |request| answer(router.clone(), request))
+        };
+        http_server::serve(listener, Security::Plain, Limits::DEFAULT, service, cancel).await;
+    })
 }
 
 async fn answer(router: Router, request: Request<Incoming>) -> Result<Response<Body>, Infallible> {

@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use axum::Router;
 use axum::body::Body;
+use base::task::BoxFuture;
 use certs::LiveServer;
 use http::{Request, Response};
 use http_server::{Client, Limits};
@@ -62,7 +63,7 @@ pub fn unauthorized() -> Router {
 }
 
 /// As [`serve_within`]; `expired` answers the clients whose certificate has expired since the handshake.
-pub async fn serve_refusing(
+pub fn serve_refusing(
     limits: Limits,
     listener: TcpListener,
     tls: LiveServer,
@@ -70,16 +71,19 @@ pub async fn serve_refusing(
     expired: Router,
     settings: Arc<Authentication>,
     cancel: CancellationToken,
-) {
-    let tls = if settings.accepts_proxies { accepting_proxies(tls, settings.clone()) } else { tls };
-    let service = move |client: &Client| {
-        let peer = Arc::new(Peer::of(client, &settings));
-        let (router, expired, settings) = (router.clone(), expired.clone(), settings.clone());
-        tower::service_fn(move |request| {
-            answer(router.clone(), expired.clone(), settings.clone(), request, peer.clone())
-        })
-    };
-    http_server::serve(listener, tls, limits, service, cancel).await;
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let tls =
+            if settings.accepts_proxies { accepting_proxies(tls, settings.clone()) } else { tls };
+        let service = move |client: &Client| {
+            let peer = Arc::new(Peer::of(client, &settings));
+            let (router, expired, settings) = (router.clone(), expired.clone(), settings.clone());
+            tower::service_fn(move |request| {
+                answer(router.clone(), expired.clone(), settings.clone(), request, peer.clone())
+            })
+        };
+        http_server::serve(listener, tls, limits, service, cancel).await;
+    })
 }
 
 /// Checks the certificate's expiry at each request, as upstream: a connection may last longer.

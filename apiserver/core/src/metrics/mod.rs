@@ -9,4 +9,4 @@ mod requests;
 pub use component::component_metrics;
 pub use labels::Labels;
 pub use notes::{End, Waiting, note_end, with_notes};
-pub use page::{Metrics, Outages};
+pub use page::{CertificateEnds, Metrics, Outages};

@@ -1,6 +1,7 @@
 //! The apiserver's series: requests, certificates, stored objects and aggregated APIs.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, SystemTime};
 
@@ -12,8 +13,10 @@ use prometheus_client::metrics::gauge::Gauge;
 use resources::resource::apiregistration::{GROUP, api_service};
 
 use super::requests::Requests;
-use crate::config::CertificateEnds;
 use crate::registry::Registry;
+
+/// Names and expiry times of certificates; called for each scrape of the metrics.
+pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sync>;
 
 /// Upstream's bounds for the remaining lifetime of client certificates, in seconds: up to a year.
 const CERTIFICATE_BOUNDS: [f64; 15] = [

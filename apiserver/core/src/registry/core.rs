@@ -15,7 +15,6 @@ use super::event_lease::EventLeases;
 use super::plugins::Admission;
 use super::storage::Storage;
 use super::{Kind, Served};
-use crate::admission::Plugins;
 use crate::api_service::Remote;
 use crate::cache::{Caches, DamagedObject, Reflector, ReflectorError, ResourceCache, read_value};
 use crate::clock::SharedSources;
@@ -62,12 +61,12 @@ impl Registry {
         sources: SharedSources,
         authorizer: Arc<dyn Authorizer>,
         address: String,
-        plugins: Plugins,
+        admission: impl FnOnce(&Served) -> Admission,
     ) -> Self {
         let caches = caches_of(rows, &Caches::new());
         let served = Served::at(address).with_rows(rows.to_vec(), &caches);
         Self {
-            admission: Admission::new(plugins, &served),
+            admission: admission(&served),
             served: Arc::new(ArcSwap::from_pointee(served)),
             rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
             rows_changed: Notify::new(),

@@ -1,5 +1,6 @@
 //! Execution of deletes: the optimistic loop around the plan in `deletion`.
 
+use base::task::BoxFuture;
 use bytes::Bytes;
 use futures::StreamExt;
 use objects::fields::{at, flag, items, text};
@@ -35,125 +36,133 @@ pub enum Deleted {
 }
 
 impl Registry {
-    pub async fn delete(
-        &self,
-        scope: &Scope<'_>,
-        options: &DeleteOptions,
-        warnings: &mut Vec<String>,
-    ) -> Result<Deleted, Status> {
-        if options.propagation.is_none() {
-            warnings.extend(scope.kind.row.strategy.orphaning_warning().map(str::to_owned));
-        }
-        let key = scope.key();
-        let mut current = self.storage.get(&key).await?;
-        // A full store may refuse a mark, but never a removal.
-        let mut is_store_full = false;
-        for _ in 0..MAX_ATTEMPTS {
-            let Some(kv) = current.take() else { return Err(scope.not_found()) };
-            let stored = read_value(&kv)?;
-            let (old, managed) = self.decode(scope.kind, &stored).await?;
-            // As upstream, this error names the kind.
-            let row = &scope.kind.row;
-            let resource = ResourceName { group: &row.group, plural: &row.kind };
-            let target = Target { resource, name: scope.name };
-            options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
-            let now = self.sources.now();
-            // An eviction has been admitted as the create of its subresource.
-            if scope.subresource.is_empty() {
-                let write = Write {
-                    old: Some(&old),
-                    revision: kv.mod_revision,
-                    managed: ("", &managed),
-                    delete: Some(options),
-                    ..Write::new(scope, Operation::Delete)
-                };
-                self.admit(write, None, warnings).await?;
+    pub fn delete<'a>(
+        &'a self,
+        scope: &'a Scope<'_>,
+        options: &'a DeleteOptions,
+        warnings: &'a mut Vec<String>,
+    ) -> BoxFuture<'a, Result<Deleted, Status>> {
+        Box::pin(async move {
+            if options.propagation.is_none() {
+                warnings.extend(scope.kind.row.strategy.orphaning_warning().map(str::to_owned));
             }
-            let planned = plan(row, &old, options, now);
-            let gone = matches!(planned, DeletePlan::Remove);
-            let (action, value) = match planned {
-                DeletePlan::Wait => {
-                    return Ok(Deleted::Waiting(Written {
-                        value: stored,
+            let key = scope.key();
+            let mut current = self.storage.get(&key).await?;
+            // A full store may refuse a mark, but never a removal.
+            let mut is_store_full = false;
+            for _ in 0..MAX_ATTEMPTS {
+                let Some(kv) = current.take() else { return Err(scope.not_found()) };
+                let stored = read_value(&kv)?;
+                let (old, managed) = self.decode(scope.kind, &stored).await?;
+                // As upstream, this error names the kind.
+                let row = &scope.kind.row;
+                let resource = ResourceName { group: &row.group, plural: &row.kind };
+                let target = Target { resource, name: scope.name };
+                options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
+                let now = self.sources.now();
+                // An eviction has been admitted as the create of its subresource.
+                if scope.subresource.is_empty() {
+                    let write = Write {
+                        old: Some(&old),
                         revision: kv.mod_revision,
-                        created: false,
-                    }));
+                        managed: ("", &managed),
+                        delete: Some(options),
+                        ..Write::new(scope, Operation::Delete)
+                    };
+                    self.admit(write, None, warnings).await?;
                 }
-                DeletePlan::Mark(mut object) => {
-                    metadata_mut(&mut object).remove("resourceVersion");
-                    let value = self.encode(scope.kind, &object, &managed).await?;
-                    (Action::Put { value: value.clone(), lease: kv.lease }, value)
+                let planned = plan(row, &old, options, now);
+                let gone = matches!(planned, DeletePlan::Remove);
+                let (action, value) = match planned {
+                    DeletePlan::Wait => {
+                        return Ok(Deleted::Waiting(Written {
+                            value: stored,
+                            revision: kv.mod_revision,
+                            created: false,
+                        }));
+                    }
+                    DeletePlan::Mark(mut object) => {
+                        metadata_mut(&mut object).remove("resourceVersion");
+                        let value = self.encode(scope.kind, &object, &managed).await?;
+                        (Action::Put { value: value.clone(), lease: kv.lease }, value)
+                    }
+                    DeletePlan::Remove if scope.kind.row.strategy.has_grace_period() => {
+                        // The answer shows that none was left.
+                        let mut last = old.clone();
+                        mark_deleting(&mut last, now, 0);
+                        metadata_mut(&mut last).remove("resourceVersion");
+                        let value = scope.kind.encode(&last, &managed);
+                        match is_deleting(&old) || is_store_full {
+                            true => (Action::Delete, value),
+                            // As upstream, watchers see a pod's `deletionTimestamp` before it goes.
+                            false => (Action::Put { value: value.clone(), lease: kv.lease }, value),
+                        }
+                    }
+                    DeletePlan::Remove => (Action::Delete, stored.clone()),
+                };
+                let removes = action == Action::Delete;
+                let answer = |revision: i64| {
+                    let last = Written { value: value.clone(), revision, created: false };
+                    if gone {
+                        Deleted::Gone { last, uid: uid(&old) }
+                    } else {
+                        Deleted::Waiting(last)
+                    }
+                };
+                if options.dry_run {
+                    return Ok(answer(kv.mod_revision));
                 }
-                DeletePlan::Remove if scope.kind.row.strategy.has_grace_period() => {
-                    // The answer shows that none was left.
-                    let mut last = old.clone();
-                    mark_deleting(&mut last, now, 0);
-                    metadata_mut(&mut last).remove("resourceVersion");
-                    let value = scope.kind.encode(&last, &managed);
-                    match is_deleting(&old) || is_store_full {
-                        true => (Action::Delete, value),
-                        // As upstream, watchers see a pod's `deletionTimestamp` before it goes.
-                        false => (Action::Put { value: value.clone(), lease: kv.lease }, value),
+                let releases = if removes {
+                    self.allocate(scope, &[], Some(&old), None)?.releases
+                } else {
+                    Vec::new()
+                };
+                let step = match (is_deleting(&old), removes) {
+                    (false, false) => journal::Action::Marked,
+                    (false, true) => journal::Action::Deleted,
+                    (true, false) => journal::Action::Updated,
+                    (true, true) => journal::Action::Removed,
+                };
+                let transition =
+                    Transition { action: step, key: &key, old: Some((&stored, &old)), new: &old };
+                let commit = Commit {
+                    key: key.clone(),
+                    expected: kv.mod_revision,
+                    action,
+                    claims: Vec::new(),
+                    releases,
+                    is_cleanup: false,
+                    record: self.record(scope, transition),
+                };
+                let committed = match self.commit(scope, commit).await {
+                    Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
+                        if !gone || is_store_full {
+                            refusal.message.push_str(FORCE_HINT);
+                            return Err(refusal);
+                        }
+                        (is_store_full, current) = (true, Some(kv));
+                        continue;
+                    }
+                    other => other?,
+                };
+                match committed {
+                    Committed::At(marked) if gone && !removes => {
+                        return self
+                            .remove_marked(scope, &old, (value.clone(), marked))
+                            .await
+                            .map(answer);
+                    }
+                    Committed::At(revision) => return Ok(answer(revision)),
+                    Committed::Moved(newer) => current = newer,
+                    Committed::Taken(_) => {
+                        return Err(Status::internal(
+                            "a delete claims nothing, yet a claim was taken",
+                        ));
                     }
                 }
-                DeletePlan::Remove => (Action::Delete, stored.clone()),
-            };
-            let removes = action == Action::Delete;
-            let answer = |revision: i64| {
-                let last = Written { value: value.clone(), revision, created: false };
-                if gone { Deleted::Gone { last, uid: uid(&old) } } else { Deleted::Waiting(last) }
-            };
-            if options.dry_run {
-                return Ok(answer(kv.mod_revision));
             }
-            let releases = if removes {
-                self.allocate(scope, &[], Some(&old), None)?.releases
-            } else {
-                Vec::new()
-            };
-            let step = match (is_deleting(&old), removes) {
-                (false, false) => journal::Action::Marked,
-                (false, true) => journal::Action::Deleted,
-                (true, false) => journal::Action::Updated,
-                (true, true) => journal::Action::Removed,
-            };
-            let transition =
-                Transition { action: step, key: &key, old: Some((&stored, &old)), new: &old };
-            let commit = Commit {
-                key: key.clone(),
-                expected: kv.mod_revision,
-                action,
-                claims: Vec::new(),
-                releases,
-                is_cleanup: false,
-                record: self.record(scope, transition),
-            };
-            let committed = match self.commit(scope, commit).await {
-                Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
-                    if !gone || is_store_full {
-                        refusal.message.push_str(FORCE_HINT);
-                        return Err(refusal);
-                    }
-                    (is_store_full, current) = (true, Some(kv));
-                    continue;
-                }
-                other => other?,
-            };
-            match committed {
-                Committed::At(marked) if gone && !removes => {
-                    return self
-                        .remove_marked(scope, &old, (value.clone(), marked))
-                        .await
-                        .map(answer);
-                }
-                Committed::At(revision) => return Ok(answer(revision)),
-                Committed::Moved(newer) => current = newer,
-                Committed::Taken(_) => {
-                    return Err(Status::internal("a delete claims nothing, yet a claim was taken"));
-                }
-            }
-        }
-        Err(self.too_contended(scope))
+            Err(self.too_contended(scope))
+        })
     }
 
     /// True if `commit` is a step of a deletion. Other writes to such objects would use up the store's allowance.

@@ -1,73 +1,64 @@
 //! Resolution of a Service to one of its endpoints. Cluster IPs are not used: the apiserver's host need
 //! not run a service proxy.
 
+use apiserver_external::outbound::{Error, ServicePort, ServiceResolver};
 use objects::fields::{at, items, number, text};
 use rand::seq::IndexedRandom;
 use serde_json::Value;
 
-use super::Error;
+use super::Registry;
 use crate::cache::DamagedObject;
-use crate::registry::Registry;
 
-const DEFAULT_PORT: u16 = 443;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ServicePort {
-    pub namespace: String,
-    pub name: String,
-    pub port: u16,
+impl From<DamagedObject> for Error {
+    fn from(damaged: DamagedObject) -> Self {
+        Self::Damaged(Box::new(damaged))
+    }
 }
 
-impl ServicePort {
-    /// Reads a `ServiceReference`.
-    pub fn from_reference(reference: &Value) -> Self {
-        let port = u16::try_from(number(reference, "port")).ok().filter(|port| *port != 0);
-        Self {
-            namespace: text(reference, "namespace").to_owned(),
-            name: text(reference, "name").to_owned(),
-            port: port.unwrap_or(DEFAULT_PORT),
+impl ServiceResolver for Registry {
+    fn webhook_authority(&self, service: &ServicePort) -> Result<String, Error> {
+        if let Some(route) = self.webhook_route {
+            return Ok(route.to_string());
         }
+        self.resolve_service(service).map(|(host, port)| http_client::authority(&host, port))
     }
+}
 
-    /// The name in the certificates of its servers.
-    pub fn server_name(&self) -> String {
-        format!("{}.{}.svc", self.name, self.namespace)
-    }
-
+impl Registry {
     /// Host and port of a random ready endpoint.
-    pub fn resolve(&self, registry: &Registry) -> Result<(String, u16), Error> {
-        let service = registry
-            .cached("", "services", &self.namespace, &self.name)?
-            .ok_or_else(|| Error::NoService(self.name.clone()))?;
+    pub fn resolve_service(&self, target: &ServicePort) -> Result<(String, u16), Error> {
+        let service = self
+            .cached("", "services", &target.namespace, &target.name)?
+            .ok_or_else(|| Error::NoService(target.name.clone()))?;
         if text(&service, "spec.type") == "ExternalName" {
-            return Ok((text(&service, "spec.externalName").to_owned(), self.port));
+            return Ok((text(&service, "spec.externalName").to_owned(), target.port));
         }
         let port = items(&service, "spec.ports")
             .iter()
             .find(|port| {
-                number(port, "port") == i64::from(self.port) && text(port, "protocol") == "TCP"
+                number(port, "port") == i64::from(target.port) && text(port, "protocol") == "TCP"
             })
-            .ok_or_else(|| Error::NoPort { name: self.name.clone(), port: self.port })?;
-        let slices = self.slices(registry)?;
+            .ok_or_else(|| Error::NoPort { name: target.name.clone(), port: target.port })?;
+        let slices = self.endpoint_slices(target)?;
         let ready: Vec<_> =
             slices.iter().flat_map(|slice| ready(slice, text(port, "name"))).collect();
         let chosen = ready.choose(&mut rand::rng());
-        let (host, port, node) = chosen.ok_or_else(|| Error::NoEndpoints(self.name.clone()))?;
+        let (host, port, node) = chosen.ok_or_else(|| Error::NoEndpoints(target.name.clone()))?;
         // Whoever has that address on the host's network is not the pod.
-        if is_hollow(registry, node)? {
-            return Err(Error::Simulated(self.name.clone()));
+        if is_hollow(self, node)? {
+            return Err(Error::Simulated(target.name.clone()));
         }
         Ok(((*host).to_owned(), *port))
     }
 
-    pub fn slices(&self, registry: &Registry) -> Result<Vec<Value>, DamagedObject> {
-        let Some(kind) = registry.resource("discovery.k8s.io", "endpointslices") else {
+    pub fn endpoint_slices(&self, target: &ServicePort) -> Result<Vec<Value>, DamagedObject> {
+        let Some(kind) = self.resource("discovery.k8s.io", "endpointslices") else {
             return Ok(Vec::new());
         };
-        kind.cached_in(&self.namespace)
+        kind.cached_in(&target.namespace)
             .iter()
             .filter(|entry| {
-                entry.is_lost() || entry.label("kubernetes.io/service-name") == Some(&self.name)
+                entry.is_lost() || entry.label("kubernetes.io/service-name") == Some(&target.name)
             })
             .filter_map(|entry| entry.object().transpose())
             .collect()

@@ -1,6 +1,6 @@
 //! The registry: reads and writes of objects, independent of the protocol.
 //!
-//! A write goes through stages ([adr/0017](../../../docs/adr/0017-kinds-are-data.md)):
+//! A write goes through stages ([adr/0017](../../../../docs/adr/0017-kinds-are-data.md)):
 //!
 //! ```text
 //! decode ─► prepare ─► own ─► mutate ─► finish ─► validate ─► commit ─► done
@@ -24,6 +24,7 @@ mod core;
 mod custom;
 mod delete;
 mod deletion;
+mod endpoints;
 mod escalation;
 mod event_lease;
 mod evict;
@@ -57,7 +58,7 @@ pub use kind::{Kind, unreadable};
 pub use metadata::is_deleting;
 pub use options::{FieldValidation, MAX_FIELD_MANAGER_BYTES, WriteOptions, delete_options};
 pub use patch::Patch;
-pub use plugins::Write;
+pub use plugins::{ADMISSION_GROUP, Admission, DynamicAdmission, Write};
 pub use prepare::{Endpoint, parse, set_defaults};
 pub use recording::is_derived;
 pub use scope::{Origin, Scope, Written};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use bytes::Bytes;
-use futures::FutureExt;
 use objects::fields::text;
 use resources::Status;
 use serde_json::Value;
@@ -12,29 +12,80 @@ use super::core::Registry;
 use super::lister::Cached;
 use super::quota::QuotaLocks;
 use super::scope::Scope;
-use super::{Kind, Served};
+use super::{DeleteOptions, Kind, Served};
 pub use crate::admission::Operation;
-pub use crate::admission::dynamic::Write;
-use crate::admission::dynamic::{Attempt, Configuration, GROUP, Reinvocation, check_access};
 use crate::admission::{Phase, Plugins, Request, Settings};
-use crate::cache::Entry;
+use crate::cache::{DamagedObject, Entry};
 use crate::permission::MASTERS;
 
-pub(super) struct Admission {
+/// The API group of webhook configurations, policies and their bindings.
+pub const ADMISSION_GROUP: &str = "admissionregistration.k8s.io";
+
+/// The parts of a write that admission cannot change.
+#[derive(Clone, Copy)]
+pub struct Write<'a> {
+    pub scope: &'a Scope<'a>,
+    pub operation: Operation,
+    pub old: Option<&'a Value>,
+    /// The revision of `old`.
+    pub revision: i64,
+    /// `managedFields` of the new and the old object.
+    pub managed: (&'a str, &'a str),
+    pub delete: Option<&'a DeleteOptions>,
+}
+
+impl<'a> Write<'a> {
+    pub fn new(scope: &'a Scope<'a>, operation: Operation) -> Self {
+        Self { scope, operation, old: None, revision: 0, managed: ("", ""), delete: None }
+    }
+}
+
+/// The webhooks and policies that API objects configure. They follow the built-in plug-ins of each phase.
+#[async_trait]
+pub trait DynamicAdmission: Send + Sync {
+    /// True if the phase has any webhook or bound policy. Fails if the store has lost one.
+    fn is_configured(&self, phase: Phase) -> Result<bool, DamagedObject>;
+
+    /// Changes the object in place, and returns true if it has changed.
+    async fn mutate(
+        &self,
+        registry: &Registry,
+        write: Write<'_>,
+        object: Option<&mut Value>,
+        warnings: &mut Vec<String>,
+    ) -> Result<bool, Status>;
+
+    async fn validate(
+        &self,
+        registry: &Registry,
+        write: Write<'_>,
+        object: Option<&mut Value>,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), Status>;
+
+    /// Refuses a policy or binding whose author may not read its parameters.
+    fn check_access(
+        &self,
+        registry: &Registry,
+        write: &Write<'_>,
+        object: &Value,
+    ) -> Result<(), Status>;
+}
+
+/// The plug-ins, webhooks, policies and quotas that a write has to pass.
+pub struct Admission {
     plugins: Plugins,
-    mutating: Configuration,
-    validating: Configuration,
+    dynamic: Box<dyn DynamicAdmission>,
     /// The kind ResourceQuota, unless its plug-in is disabled.
-    pub quotas: Option<Arc<Kind>>,
-    pub quota_locks: QuotaLocks,
+    pub(super) quotas: Option<Arc<Kind>>,
+    pub(super) quota_locks: QuotaLocks,
 }
 
 impl Admission {
-    pub fn new(plugins: Plugins, served: &Served) -> Self {
+    pub fn new(plugins: Plugins, dynamic: Box<dyn DynamicAdmission>, served: &Served) -> Self {
         let quotas = served.resource("", "resourcequotas");
         Self {
-            mutating: Configuration::new("Mutating", served, &plugins),
-            validating: Configuration::new("Validating", served, &plugins),
+            dynamic,
             quotas: quotas.filter(|_| plugins.has("ResourceQuota")).cloned(),
             quota_locks: QuotaLocks::default(),
             plugins,
@@ -46,15 +97,6 @@ impl Scope<'_> {
     /// True for the server's own writes. They precede the start of any webhook, so none may block them.
     pub(super) fn is_own(&self) -> bool {
         self.identity.user == "system:apiserver" && self.identity.is_in(MASTERS)
-    }
-
-    /// Webhooks and policies do not see their own kinds, so that a broken one can be removed.
-    fn is_seen_by(&self, configuration: &Configuration) -> Result<bool, Status> {
-        if self.kind.row.group == GROUP || self.is_own() {
-            return Ok(false);
-        }
-        configuration.check_none_lost()?;
-        Ok(!configuration.is_empty())
     }
 }
 
@@ -82,37 +124,10 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<bool, Status> {
         self.run_plugins(Phase::Mutating, write, object.as_deref_mut(), warnings)?;
-        if !write.scope.is_seen_by(&self.admission.mutating)? {
+        if !self.has_dynamic_admission(Phase::Mutating, write.scope)? {
             return Ok(false);
         }
-        // Boxed, so that writes without webhooks do not carry the state of their calls.
-        self.mutate_dynamically(write, object, warnings).boxed().await
-    }
-
-    async fn mutate_dynamically(
-        &self,
-        write: Write<'_>,
-        mut object: Option<&mut Value>,
-        warnings: &mut Vec<String>,
-    ) -> Result<bool, Status> {
-        let (served, configuration) = (self.served(), &self.admission.mutating);
-        let mut reinvocation = Reinvocation::default();
-        for round in 0..2 {
-            reinvocation.round = round;
-            if round > 0 {
-                // An injected container gets its token and limits too.
-                let before = object.as_deref().cloned();
-                self.run_plugins(Phase::Mutating, write, object.as_deref_mut(), warnings)?;
-                reinvocation.changes += usize::from(object.as_deref() != before.as_ref());
-            }
-            let mut attempt = Attempt::new(self, &served, write, object.as_deref_mut(), warnings)?;
-            attempt.apply_policies(configuration, &mut reinvocation).await?;
-            attempt.call_mutating(configuration, &mut reinvocation).await?;
-            if reinvocation.changes == 0 {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        self.admission.dynamic.mutate(self, write, object, warnings).await
     }
 
     /// Checks the final object, which nothing here changes.
@@ -123,23 +138,31 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<(), Status> {
         self.run_plugins(Phase::Validating, write, object.as_deref_mut(), warnings)?;
-        if let Some(object) = object.as_deref().filter(|_| write.scope.kind.row.group == GROUP) {
-            check_access(self, &write, object)?;
+        if let Some(object) =
+            object.as_deref().filter(|_| write.scope.kind.row.group == ADMISSION_GROUP)
+        {
+            self.admission.dynamic.check_access(self, &write, object)?;
         }
-        let configuration = &self.admission.validating;
-        if !write.scope.is_seen_by(configuration)? {
+        if !self.has_dynamic_admission(Phase::Validating, write.scope)? {
             return Ok(());
         }
-        let validate = async move {
-            let served = self.served();
-            let mut attempt = Attempt::new(self, &served, write, object, warnings)?;
-            attempt.check_policies(configuration).await?;
-            attempt.call_validating(configuration).await
-        };
-        validate.boxed().await
+        self.admission.dynamic.validate(self, write, object, warnings).await
     }
 
-    fn run_plugins(
+    /// Webhooks and policies do not see their own kinds, so that a broken one can be removed.
+    fn has_dynamic_admission(
+        &self,
+        phase: Phase,
+        scope: &Scope<'_>,
+    ) -> Result<bool, DamagedObject> {
+        if scope.kind.row.group == ADMISSION_GROUP || scope.is_own() {
+            return Ok(false);
+        }
+        self.admission.dynamic.is_configured(phase)
+    }
+
+    /// Runs the built-in plug-ins of a phase.
+    pub fn run_plugins(
         &self,
         phase: Phase,
         Write { scope, operation, old, .. }: Write<'_>,

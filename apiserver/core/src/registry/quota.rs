@@ -1,5 +1,5 @@
 //! ResourceQuota admission: an object and the usage that it adds are one transaction
-//! ([adr/0024](../../../docs/adr/0024-quota-is-charged-in-the-transaction.md)).
+//! ([adr/0024](../../../../docs/adr/0024-quota-is-charged-in-the-transaction.md)).
 
 use std::hash::{BuildHasher, RandomState};
 
@@ -34,7 +34,7 @@ impl Registry {
     ) -> Result<Vec<Companion>, Status> {
         let mut charged = Vec::new();
         let Some(quotas) = &self.admission.quotas else { return Ok(charged) };
-        if quotas.cache.len() == 0 || scope.namespace.is_empty() || scope.is_own() {
+        if quotas.cache.is_empty() || scope.namespace.is_empty() || scope.is_own() {
             return Ok(charged);
         }
         let row = &scope.kind.row;

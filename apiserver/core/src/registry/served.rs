@@ -3,6 +3,7 @@
 //! One immutable value. When a resource comes or goes, the registry replaces it whole; a request
 //! that began before sees the old set to its end.
 
+use std::any::Any;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
@@ -11,7 +12,6 @@ use resources::resource::Resource;
 use super::Kind;
 use crate::api_service::{Remote, Remotes};
 use crate::cache::{Caches, ResourceCache};
-use crate::{discovery, openapi};
 
 #[derive(Default)]
 pub struct Served {
@@ -23,9 +23,7 @@ pub struct Served {
     pub has_own_metrics: bool,
     /// Address of the server in `/api`.
     address: String,
-    // Documents cost some milliseconds for all resources, which a start need not wait for.
-    discovery: OnceLock<discovery::Documents>,
-    openapi: OnceLock<openapi::Documents>,
+    documents: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 fn is_at(kind: &Kind, group: &str, version: &str) -> bool {
@@ -115,18 +113,15 @@ impl Served {
         self.kinds.values().flatten()
     }
 
-    pub fn discovery(&self) -> &discovery::Documents {
-        self.discovery.get_or_init(|| {
-            let mut remotes = self.remotes.clone();
-            if self.has_own_metrics {
-                crate::api_service::own_metrics::announce(&mut remotes);
-            }
-            discovery::Documents::with_remotes(&self.rows, &remotes, &self.address)
-        })
+    pub fn rows(&self) -> &[Arc<Resource>] {
+        &self.rows
     }
 
-    pub fn openapi(&self) -> &openapi::Documents {
-        self.openapi.get_or_init(|| openapi::Documents::new(&self.rows, &self.remotes))
+    /// The cache of the documents that describe this set, which is dropped with it. Its type belongs to the crate
+    /// that renders them.
+    pub fn documents<T: Any + Default + Send + Sync>(&self) -> &T {
+        let documents = self.documents.get_or_init(|| Box::new(T::default()));
+        documents.downcast_ref().expect("a server has one type of documents")
     }
 
     pub fn address(&self) -> &str {

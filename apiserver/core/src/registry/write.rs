@@ -4,6 +4,7 @@
 //! quota; another attempt decodes again. A tree is ten times the size of its text, and hundreds of waiting
 //! writes would push each other out of the CPU's cache.
 
+use base::task::BoxFuture;
 use bytes::Bytes;
 use futures::FutureExt;
 use objects::fields::text;
@@ -47,13 +48,15 @@ const TOO_LARGE: u16 = 413;
 
 impl Registry {
     /// Creates an object that matches the schema.
-    pub async fn create(
-        &self,
-        scope: &Scope<'_>,
+    pub fn create<'a>(
+        &'a self,
+        scope: &'a Scope<'_>,
         object: Value,
-        warnings: &mut Vec<String>,
-    ) -> Result<Written, Status> {
-        self.create_from(scope, warnings, &mut |_| Ok(object.clone())).await
+        warnings: &'a mut Vec<String>,
+    ) -> BoxFuture<'a, Result<Written, Status>> {
+        Box::pin(
+            async move { self.create_from(scope, warnings, &mut |_| Ok(object.clone())).await },
+        )
     }
 
     /// The same for an object that `read` decodes, again for each attempt.
@@ -160,17 +163,19 @@ impl Registry {
 
     /// Updates an existing object: `change` computes the new state from the current one, again
     /// after each conflict.
-    pub async fn modify(
-        &self,
-        scope: &Scope<'_>,
+    pub fn modify<'a>(
+        &'a self,
+        scope: &'a Scope<'_>,
         endpoint: Endpoint,
-        warnings: &mut Vec<String>,
-        change: &mut Change<'_>,
-    ) -> Result<Written, Status> {
-        self.modify_owned(scope, endpoint, warnings, &mut |stored, notes| {
-            Ok(change(stored.object, notes)?.into())
+        warnings: &'a mut Vec<String>,
+        change: &'a mut Change<'_>,
+    ) -> BoxFuture<'a, Result<Written, Status>> {
+        Box::pin(async move {
+            self.modify_owned(scope, endpoint, warnings, &mut |stored, notes| {
+                Ok(change(stored.object, notes)?.into())
+            })
+            .await
         })
-        .await
     }
 
     /// The same for a change that sees who owns the fields.

@@ -9,8 +9,8 @@ use resources::resource::Verb;
 use resources::status::Reason;
 
 use super::{handlers, list, network_view, watch, write};
+use crate::auxiliary::HISTORY_GROUP;
 use crate::call::Call;
-use crate::history;
 use crate::negotiation::{MediaType, encode_as};
 use crate::registry::{Endpoint, Kind};
 use crate::request::ResourcePath;
@@ -25,8 +25,8 @@ pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
     if call.path.group == network_view::GROUP {
         return Box::pin(network_view::serve(call)).await;
     }
-    if call.path.group == history::api::GROUP {
-        return Box::pin(history::serve(call, warnings)).await;
+    if call.path.group == HISTORY_GROUP {
+        return call.state.auxiliary.history(call, warnings).await;
     }
     let media_type = if call.watches() || call.path.subresource == "log" {
         MediaType::Json

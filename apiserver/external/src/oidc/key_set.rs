@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use axum::BoxError;
+use certs::jwt::Jws;
 use certs::{ServerTrust, client_config_trusting};
 use http::header::{ACCEPT, USER_AGENT};
 use http::{HeaderMap, HeaderValue, Uri};
@@ -18,7 +19,6 @@ use tokio::time::{Instant, timeout};
 use super::configuration::Issuer;
 use crate::config_file::file::require;
 use crate::outbound::connector;
-use crate::tokens::Jws;
 
 /// Least time between two fetches: anybody can send a token with an unknown key.
 const MIN_INTERVAL: Duration = Duration::from_secs(5);

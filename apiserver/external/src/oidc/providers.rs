@@ -3,17 +3,18 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use base::task::BoxFuture;
+use certs::jwt::Jws;
 use jiff::Timestamp;
 use objects::Identity;
 use serde_json::Value;
 
+use super::Anonymous;
 use super::configuration::{File, Jwt};
 use super::key_set::KeySet;
 use super::mapping::Mapping;
-use crate::authn::Anonymous;
 use crate::config_file::file::{CONFIGURATION, FileError, document, each, require, typed};
 use crate::config_file::followed::Followed;
-use crate::tokens::Jws;
 
 const KIND: &str = "AuthenticationConfiguration";
 
@@ -70,23 +71,26 @@ impl Providers {
     }
 
     /// `None` for a token of none of these providers.
-    pub(crate) async fn authenticate(
-        &self,
-        token: &str,
+    pub fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
         now: Timestamp,
-    ) -> Result<Option<Identity>, String> {
-        let Some(token) = Jws::<Value>::parse(token) else { return Ok(None) };
-        let loaded = (self.current)();
-        let found = loaded.providers.iter().find(|(keys, _)| token.claims["iss"] == keys.issuer);
-        let Some((keys, mapping)) = found else { return Ok(None) };
-        require(
-            self.algorithms.contains(&token.header.alg),
-            "oidc: the token's algorithm is not allowed",
-        )?;
-        require(
-            keys.has_signed(&token).await,
-            "oidc: the token's signature is by no key of its issuer",
-        )?;
-        mapping.user(&token.claims, now).map(Some).map_err(|refusal| format!("oidc: {refusal}"))
+    ) -> BoxFuture<'a, Result<Option<Identity>, String>> {
+        Box::pin(async move {
+            let Some(token) = Jws::<Value>::parse(token) else { return Ok(None) };
+            let loaded = (self.current)();
+            let found =
+                loaded.providers.iter().find(|(keys, _)| token.claims["iss"] == keys.issuer);
+            let Some((keys, mapping)) = found else { return Ok(None) };
+            require(
+                self.algorithms.contains(&token.header.alg),
+                "oidc: the token's algorithm is not allowed",
+            )?;
+            require(
+                keys.has_signed(&token).await,
+                "oidc: the token's signature is by no key of its issuer",
+            )?;
+            mapping.user(&token.claims, now).map(Some).map_err(|refusal| format!("oidc: {refusal}"))
+        })
     }
 }

@@ -14,8 +14,9 @@ pub enum Error {
     NoPort { name: String, port: u16 },
     #[error("no endpoints available for service {0:?}")]
     NoEndpoints(String),
+    /// The store cannot read the Service, its endpoints or their node.
     #[error(transparent)]
-    Damaged(#[from] crate::cache::DamagedObject),
+    Damaged(Box<dyn std::error::Error + Send + Sync>),
     #[error(
         "the pods of service {0:?} are simulated, and answer nothing: delete the webhook configuration or \
          APIService that names it, or give the webhook the URL of a server that runs"

@@ -11,6 +11,6 @@ mod webhook;
 pub use connection::{Destination, Tls, connector, set_dialer, trusting_bundle};
 pub use error::Error;
 pub use relay::relay;
-pub use service::ServicePort;
+pub use service::{ServicePort, ServiceResolver};
 pub use tunnels::Tunnels;
 pub use webhook::{Credentials, Webhook};

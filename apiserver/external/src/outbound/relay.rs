@@ -1,6 +1,7 @@
 //! Relay of a client's request to another server, with protocol upgrades.
 
 use axum::body::Body;
+use base::task::BoxFuture;
 use http::header::{CONNECTION, HOST, UPGRADE};
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, Version};
 use http_client::{Connector, Proxy, Versions};
@@ -29,45 +30,49 @@ const HOP_BY_HOP: [&str; 8] = [
 ///
 /// The client's credentials and claims of identity are removed, then `trusted` headers are added. If the
 /// request has an [`Upgrade`] extension and the server answers 101, the two connections are joined.
-pub async fn relay(
+pub fn relay(
     to: &Destination,
     mut request: Request<Body>,
     trusted: HeaderMap,
-) -> Result<Response<Body>, Error> {
-    let upgrade = request.extensions_mut().remove::<Upgrade>();
-    *request.version_mut() = Version::HTTP_11;
-    let headers = request.headers_mut();
-    let protocol = headers.get(UPGRADE).filter(|_| upgrade.is_some()).cloned();
-    remove_hop_by_hop(headers);
-    remove_identity(headers);
-    if let Some(protocol) = protocol {
-        headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
-        headers.insert(UPGRADE, protocol);
-    }
-    headers.insert(HOST, to.authority().try_into().map_err(|_| Error::Host(to.host.clone()))?);
-    headers.extend(trusted);
-
-    let (scheme, connector) = match &to.tls {
-        None => ("http", connector(Proxy::Never)),
-        Some(Tls { config, server_name, .. }) => {
-            let connector = connector(Proxy::Never).tls(config, Versions::Http1);
-            ("https", connector.server_name(server_name.clone()))
+) -> BoxFuture<'_, Result<Response<Body>, Error>> {
+    Box::pin(async move {
+        let upgrade = request.extensions_mut().remove::<Upgrade>();
+        *request.version_mut() = Version::HTTP_11;
+        let headers = request.headers_mut();
+        let protocol = headers.get(UPGRADE).filter(|_| upgrade.is_some()).cloned();
+        remove_hop_by_hop(headers);
+        remove_identity(headers);
+        if let Some(protocol) = protocol {
+            headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
+            headers.insert(UPGRADE, protocol);
         }
-    };
-    let connector = connector.tunnels(to.tunnels.clone());
-    let server = format!("{scheme}://{}", to.authority()).parse();
-    let server = server.map_err(|_| Error::Host(to.host.clone()))?;
-    let mut response = match to.tls.as_ref().and_then(|tls| tls.other_name.clone()) {
-        None => Box::pin(connector.send_once(&server, request)).await?,
-        Some(name) => Box::pin(send_under_either_name(connector, name, &server, request)).await?,
-    };
-    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        let client = upgrade.ok_or(Error::UnaskedUpgrade)?;
-        tokio::spawn(join(client, hyper::upgrade::on(&mut response)));
-        return Ok(response.map(|_| Body::empty()));
-    }
-    remove_hop_by_hop(response.headers_mut());
-    Ok(response.map(Body::new))
+        headers.insert(HOST, to.authority().try_into().map_err(|_| Error::Host(to.host.clone()))?);
+        headers.extend(trusted);
+
+        let (scheme, connector) = match &to.tls {
+            None => ("http", connector(Proxy::Never)),
+            Some(Tls { config, server_name, .. }) => {
+                let connector = connector(Proxy::Never).tls(config, Versions::Http1);
+                ("https", connector.server_name(server_name.clone()))
+            }
+        };
+        let connector = connector.tunnels(to.tunnels.clone());
+        let server = format!("{scheme}://{}", to.authority()).parse();
+        let server = server.map_err(|_| Error::Host(to.host.clone()))?;
+        let mut response = match to.tls.as_ref().and_then(|tls| tls.other_name.clone()) {
+            None => Box::pin(connector.send_once(&server, request)).await?,
+            Some(name) => {
+                Box::pin(send_under_either_name(connector, name, &server, request)).await?
+            }
+        };
+        if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+            let client = upgrade.ok_or(Error::UnaskedUpgrade)?;
+            tokio::spawn(join(client, hyper::upgrade::on(&mut response)));
+            return Ok(response.map(|_| Body::empty()));
+        }
+        remove_hop_by_hop(response.headers_mut());
+        Ok(response.map(Body::new))
+    })
 }
 
 /// Connects before it sends, because a request can be sent only once.

@@ -41,7 +41,7 @@ impl Tunnels {
     }
 
     /// The newest first.
-    pub(crate) fn of(&self, node: &str) -> Vec<ReverseTunnel> {
+    pub fn of(&self, node: &str) -> Vec<ReverseTunnel> {
         self.lock().get(node).into_iter().flatten().map(|(tunnel, _)| tunnel.clone()).collect()
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Uri};
@@ -12,8 +13,7 @@ use rustls::ClientConfig;
 use serde_json::Value;
 
 use super::connection::trusting_bundle_as;
-use super::{Error, ServicePort, connector, trusting_bundle};
-use crate::registry::Registry;
+use super::{Error, ServicePort, ServiceResolver, connector, trusting_bundle};
 use crate::webhook::users::WebhookUsers;
 
 /// Largest response: a conversion returns whole lists.
@@ -79,38 +79,37 @@ impl Webhook {
         Ok(webhook)
     }
 
-    /// Posts `body` and returns that of a successful response. `registry` resolves a Service; a webhook
-    /// at a URL needs none.
-    pub async fn post(
-        &self,
-        registry: Option<&Registry>,
+    /// Posts `body` and returns that of a successful response. A webhook at a URL needs no `resolver`.
+    pub fn post<'a>(
+        &'a self,
+        resolver: Option<&'a dyn ServiceResolver>,
         body: Bytes,
         timeout: Duration,
-    ) -> Result<Bytes, Error> {
-        let query = self.url.query().map(|query| format!("{query}&")).unwrap_or_default();
-        let target =
-            format!("{}?{query}timeout={}s", clean(self.url.path()), timeout.as_secs().max(1));
-        let exchange = tokio::time::timeout(
-            timeout,
-            Box::pin(self.exchange(registry, &target, body, timeout)),
-        );
-        exchange.await.unwrap_or(Err(Error::Timeout)).map_err(|error| match error {
-            Error::Status { .. } => error,
-            error => Error::Post {
-                url: format!("{}://{}{target}", self.scheme(), self.authority()),
-                source: Box::new(error),
-            },
+    ) -> BoxFuture<'a, Result<Bytes, Error>> {
+        Box::pin(async move {
+            let query = self.url.query().map(|query| format!("{query}&")).unwrap_or_default();
+            let target =
+                format!("{}?{query}timeout={}s", clean(self.url.path()), timeout.as_secs().max(1));
+            let exchange =
+                tokio::time::timeout(timeout, self.exchange(resolver, &target, body, timeout));
+            exchange.await.unwrap_or(Err(Error::Timeout)).map_err(|error| match error {
+                Error::Status { .. } => error,
+                error => Error::Post {
+                    url: format!("{}://{}{target}", self.scheme(), self.authority()),
+                    source: Box::new(error),
+                },
+            })
         })
     }
 
     async fn exchange(
         &self,
-        registry: Option<&Registry>,
+        resolver: Option<&dyn ServiceResolver>,
         target: &str,
         body: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, Error> {
-        let url = format!("{}://{}{target}", self.scheme(), self.server(registry)?);
+        let url = format!("{}://{}{target}", self.scheme(), self.server(resolver)?);
         let response_bytes =
             MAX_RESPONSE_BYTES.min(BASE_RESPONSE_BYTES + RESPONSE_GROWTH * body.len());
         let limits = Limits { timeout, response_bytes };
@@ -129,13 +128,10 @@ impl Webhook {
     }
 
     /// `host:port` to connect to.
-    fn server(&self, registry: Option<&Registry>) -> Result<String, Error> {
+    fn server(&self, resolver: Option<&dyn ServiceResolver>) -> Result<String, Error> {
         let Some(service) = &self.service else { return Ok(self.authority().to_owned()) };
-        let registry = registry.ok_or_else(|| Error::NoService(service.name.clone()))?;
-        if let Some(route) = registry.webhook_route {
-            return Ok(route.to_string());
-        }
-        service.resolve(registry).map(|(host, port)| http_client::authority(&host, port))
+        let resolver = resolver.ok_or_else(|| Error::NoService(service.name.clone()))?;
+        resolver.webhook_authority(service)
     }
 
     fn request(&self, url: &str, body: &Bytes) -> Result<Request<Bytes>, Error> {

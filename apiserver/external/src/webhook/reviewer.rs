@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use base::task::BoxFuture;
 use objects::fields::flag;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -46,33 +47,41 @@ impl Reviewer {
     }
 
     /// The `status` of the answer. Failures are not cached.
-    pub async fn review(&self, group: &str, kind: &str, spec: Value) -> Result<Arc<Value>, String> {
-        let version = format!("{group}/{}", self.settings.version);
-        let body =
-            json!({"apiVersion": version, "kind": kind, "metadata": {}, "spec": spec}).to_string();
-        let key = digest(&SHA256, body.as_bytes()).as_ref().to_vec();
-        if let Some(status) = self.cached(&key) {
-            return Ok(status);
-        }
-        let answer = self.webhook.post(None, body.into(), self.settings.timeout).await;
-        let answer = answer.map_err(|error| match error {
-            // The body may repeat the token.
-            crate::outbound::Error::Status { code, .. } => {
-                format!("it answered with status {code}")
+    pub fn review<'a>(
+        &'a self,
+        group: &'a str,
+        kind: &'a str,
+        spec: Value,
+    ) -> BoxFuture<'a, Result<Arc<Value>, String>> {
+        Box::pin(async move {
+            let version = format!("{group}/{}", self.settings.version);
+            let body = json!({"apiVersion": version, "kind": kind, "metadata": {}, "spec": spec})
+                .to_string();
+            let key = digest(&SHA256, body.as_bytes()).as_ref().to_vec();
+            if let Some(status) = self.cached(&key) {
+                return Ok(status);
             }
-            error => error.to_string(),
-        })?;
-        let mut review: Value = serde_json::from_slice(&answer).unwrap_or_default();
-        let status = review.get_mut("status").ok_or_else(|| format!("its answer is no {kind}"))?;
-        let status = Arc::new(status.take());
-        if answer.len() <= MAX_CACHED_BYTES {
-            let mut answers = self.answers();
-            if answers.len() >= MAX_CACHED {
-                answers.clear();
+            let answer = self.webhook.post(None, body.into(), self.settings.timeout).await;
+            let answer = answer.map_err(|error| match error {
+                // The body may repeat the token.
+                crate::outbound::Error::Status { code, .. } => {
+                    format!("it answered with status {code}")
+                }
+                error => error.to_string(),
+            })?;
+            let mut review: Value = serde_json::from_slice(&answer).unwrap_or_default();
+            let status =
+                review.get_mut("status").ok_or_else(|| format!("its answer is no {kind}"))?;
+            let status = Arc::new(status.take());
+            if answer.len() <= MAX_CACHED_BYTES {
+                let mut answers = self.answers();
+                if answers.len() >= MAX_CACHED {
+                    answers.clear();
+                }
+                answers.insert(key, (Instant::now(), status.clone()));
             }
-            answers.insert(key, (Instant::now(), status.clone()));
-        }
-        Ok(status)
+            Ok(status)
+        })
     }
 
     fn cached(&self, key: &[u8]) -> Option<Arc<Value>> {

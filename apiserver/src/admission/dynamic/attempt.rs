@@ -2,67 +2,50 @@
 
 use std::sync::Arc;
 
+use apiserver_core::admission::Operation;
+use apiserver_core::cache::{DamagedObject, Entry};
+use apiserver_core::registry::{
+    FieldValidation, Kind, Propagation, Registry, Scope, Served, Write,
+};
 use objects::fields::text;
 use resources::Status;
 use serde_json::{Value, json};
 
 use super::matching::Matcher;
 use super::view::View;
-use crate::admission::Operation;
-use crate::cache::{DamagedObject, Entry};
-use crate::registry::{DeleteOptions, FieldValidation, Kind, Propagation, Registry, Scope, Served};
 
-/// The parts of a write that admission cannot change.
-#[derive(Clone, Copy)]
-pub struct Write<'a> {
-    pub scope: &'a Scope<'a>,
-    pub operation: Operation,
-    pub old: Option<&'a Value>,
-    /// The revision of `old`.
-    pub revision: i64,
-    /// `managedFields` of the new and the old object.
-    pub managed: (&'a str, &'a str),
-    pub delete: Option<&'a DeleteOptions>,
-}
-
-impl<'a> Write<'a> {
-    pub fn new(scope: &'a Scope<'a>, operation: Operation) -> Self {
-        Self { scope, operation, old: None, revision: 0, managed: ("", ""), delete: None }
-    }
-
-    fn options(&self) -> Value {
-        let kind = match self.operation {
-            Operation::Create => "CreateOptions",
-            Operation::Update => "UpdateOptions",
-            Operation::Delete => "DeleteOptions",
-            Operation::Connect => return Value::Null,
-        };
-        let sent = self.scope.options;
-        let validation = match sent.field_validation {
-            FieldValidation::Ignore => Some("Ignore"),
-            FieldValidation::Strict => Some("Strict"),
-            FieldValidation::Warn => None,
-        };
-        let mut options = json!({"kind": kind, "apiVersion": "meta.k8s.io/v1",
-            "dryRun": sent.dry_run.then_some(["All"]), "fieldValidation": validation,
-            "fieldManager": present(&sent.field_manager)});
-        if let Some(delete) = self.delete {
-            let policy = delete.propagation.map(|policy| match policy {
-                Propagation::Background => "Background",
-                Propagation::Foreground => "Foreground",
-                Propagation::Orphan => "Orphan",
-            });
-            options["propagationPolicy"] = policy.into();
-            options["gracePeriodSeconds"] = delete.grace_period_seconds.into();
-            let (uid, version) =
-                (&delete.preconditions.uid, &delete.preconditions.resource_version);
-            if uid.is_some() || version.is_some() {
-                options["preconditions"] = json!({"uid": uid, "resourceVersion": version});
-            }
+/// The options of a write, as an AdmissionRequest has them.
+fn request_options(write: &Write<'_>) -> Value {
+    let kind = match write.operation {
+        Operation::Create => "CreateOptions",
+        Operation::Update => "UpdateOptions",
+        Operation::Delete => "DeleteOptions",
+        Operation::Connect => return Value::Null,
+    };
+    let sent = write.scope.options;
+    let validation = match sent.field_validation {
+        FieldValidation::Ignore => Some("Ignore"),
+        FieldValidation::Strict => Some("Strict"),
+        FieldValidation::Warn => None,
+    };
+    let mut options = json!({"kind": kind, "apiVersion": "meta.k8s.io/v1",
+        "dryRun": sent.dry_run.then_some(["All"]), "fieldValidation": validation,
+        "fieldManager": present(&sent.field_manager)});
+    if let Some(delete) = write.delete {
+        let policy = delete.propagation.map(|policy| match policy {
+            Propagation::Background => "Background",
+            Propagation::Foreground => "Foreground",
+            Propagation::Orphan => "Orphan",
+        });
+        options["propagationPolicy"] = policy.into();
+        options["gracePeriodSeconds"] = delete.grace_period_seconds.into();
+        let (uid, version) = (&delete.preconditions.uid, &delete.preconditions.resource_version);
+        if uid.is_some() || version.is_some() {
+            options["preconditions"] = json!({"uid": uid, "resourceVersion": version});
         }
-        objects::object::drop_nulls(&mut options);
-        options
     }
+    objects::object::drop_nulls(&mut options);
+    options
 }
 
 fn present(text: &str) -> Option<&str> {
@@ -165,7 +148,7 @@ impl<'a> Attempt<'a> {
             "dryRun": options.dry_run,
         });
         objects::object::drop_nulls(&mut request);
-        request["options"] = self.write.options();
+        request["options"] = request_options(&self.write);
         request
     }
 

@@ -2,12 +2,11 @@
 
 use std::fmt;
 
+use apiserver_core::permission::Authorizer;
+use apiserver_core::request::{Attributes, Path, ResourcePath};
 use cel::{Access, Decision, Value, Variables};
 use objects::Identity;
 use objects::fields::text;
-
-use crate::permission::Authorizer;
-use crate::request::{Attributes, Path, ResourcePath};
 
 pub struct Checks<'a> {
     pub authorizer: &'a dyn Authorizer,

@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
+use apiserver_core::admission::Plugins;
+use apiserver_core::cache::{DamagedObject, Entry, Index, Indexed, ResourceCache};
+use apiserver_core::registry::{ADMISSION_GROUP, Served};
 use bytes::Bytes;
 use imbl::OrdMap;
 use serde_json::Value;
 
 use super::policy::{Binding, Policy};
 use super::webhook::Webhooks;
-use crate::admission::Plugins;
-use crate::cache::{DamagedObject, Entry, Index, Indexed, ResourceCache};
-use crate::registry::Served;
-
-pub const GROUP: &str = "admissionregistration.k8s.io";
 
 pub(super) trait Compile {
     fn compile(object: &Value) -> Self;
@@ -72,7 +70,8 @@ impl Configuration {
     /// `phase` is the first word of its plug-ins and kinds: `Mutating` or `Validating`.
     pub fn new(phase: &str, served: &Served, plugins: &Plugins) -> Self {
         let cache = |plugin: &str, plural: &str| {
-            let kind = served.resource(GROUP, &format!("{}{plural}", phase.to_lowercase()))?;
+            let kind =
+                served.resource(ADMISSION_GROUP, &format!("{}{plural}", phase.to_lowercase()))?;
             plugins.has(&format!("{phase}Admission{plugin}")).then(|| kind.cache.clone())
         };
         Self {

@@ -1,11 +1,10 @@
 //! Rules and selectors of a webhook, a policy or a binding.
 
+use apiserver_core::admission::Operation;
 use objects::fields::{at, items, text};
 use objects::selector::LabelSelector;
 use resources::resource::Resource;
 use serde_json::Value;
-
-use crate::admission::Operation;
 
 pub struct Matcher {
     /// `None` matches every resource.

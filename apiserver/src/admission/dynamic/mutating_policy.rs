@@ -1,5 +1,6 @@
 //! MutatingAdmissionPolicy: patches that expressions compute.
 
+use apiserver_core::registry::Kind;
 use cel::admission::Mutation;
 use objects::fields::text;
 use objects::patch::PatchError;
@@ -11,7 +12,6 @@ use serde_json::Value;
 use super::policy::{Binding, Policy};
 use super::view::View;
 use super::{Attempt, Configuration, Reinvocation};
-use crate::registry::Kind;
 
 impl<'a> Attempt<'a> {
     pub async fn apply_policies(

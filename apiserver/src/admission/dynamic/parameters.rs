@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use apiserver_core::cache::Entry;
+use apiserver_core::registry::{ADMISSION_GROUP, Kind, Registry, Served, Write};
 use cel::{Access, Authorizer as _};
 use objects::fields::{at, same_at, text, text_or};
 use objects::selector::LabelSelector;
@@ -9,12 +11,10 @@ use objects::validation::FieldError;
 use resources::Status;
 use serde_json::Value;
 
+use super::Attempt;
 use super::authorizer::Checks;
 use super::policy::{Binding, Policy};
 use super::view::versioned;
-use super::{Attempt, GROUP, Write};
-use crate::cache::Entry;
-use crate::registry::{Kind, Registry, Served};
 
 fn resolve<'s>(served: &'s Served, param_kind: &Value) -> Option<&'s Arc<Kind>> {
     served.kind_named(text(param_kind, "apiVersion"), text(param_kind, "kind"))
@@ -95,7 +95,8 @@ pub fn check_access(registry: &Registry, write: &Write<'_>, object: &Value) -> R
         ),
         Some(prefix) => {
             let name = text(object, "spec.policyName");
-            let policy = registry.cached(GROUP, &format!("{prefix}policies"), "", name)?;
+            let policy =
+                registry.cached(ADMISSION_GROUP, &format!("{prefix}policies"), "", name)?;
             (
                 "spec.paramRef",
                 policy.unwrap_or_default()["spec"]["paramKind"].clone(),
@@ -128,5 +129,5 @@ pub fn check_access(registry: &Registry, write: &Write<'_>, object: &Value) -> R
     }
     let detail = format!("user {:?} must have \"get\" permission on {objects}", identity.user);
     let errors = [FieldError::forbidden(field, detail)];
-    Err(Status::invalid(GROUP, &row.kind, text(object, "metadata.name"), &errors))
+    Err(Status::invalid(ADMISSION_GROUP, &row.kind, text(object, "metadata.name"), &errors))
 }

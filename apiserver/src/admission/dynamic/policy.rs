@@ -1,5 +1,6 @@
 //! Admission policies and their bindings, mutating or validating.
 
+use apiserver_core::registry::Kind;
 use cel::Environment;
 use cel::admission::Expressions;
 use objects::fields::{at, items, text};
@@ -8,7 +9,6 @@ use serde_json::Value;
 use super::Attempt;
 use super::configuration::Compile;
 use super::matching::Matcher;
-use crate::registry::Kind;
 
 pub struct Policy {
     pub name: String,

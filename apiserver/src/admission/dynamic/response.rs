@@ -1,5 +1,6 @@
 //! The AdmissionReview that a webhook answers with.
 
+use apiserver_core::admission::Phase;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use objects::bounds::MAX_VALUES;
@@ -8,8 +9,6 @@ use objects::fields::{at, flag, has, items, number, text};
 use resources::Status;
 use resources::status::{Details, Reason};
 use serde_json::Value;
-
-use crate::admission::Phase;
 
 pub const V1: &str = "admission.k8s.io/v1";
 pub const V1BETA1: &str = "admission.k8s.io/v1beta1";
@@ -20,7 +19,7 @@ pub enum CallError {
     #[error("could not get REST client: {0}")]
     Client(String),
     #[error("failed to call webhook: {0}")]
-    Transport(#[from] crate::outbound::Error),
+    Transport(#[from] apiserver_external::outbound::Error),
     #[error("failed to call webhook: the response is not JSON: {0}")]
     Json(#[from] serde_json::Error),
     #[error("received invalid webhook response: {0}")]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use apiserver_core::admission::annotate;
 use cel::admission::{Evaluation, Validation};
 use resources::Status;
 use resources::status::Reason;
@@ -11,7 +12,6 @@ use serde_json::Value;
 use super::policy::{Binding, Policy};
 use super::view::View;
 use super::{Attempt, Configuration};
-use crate::admission::annotate;
 
 /// Limits of computed texts, as upstream.
 const MAX_MESSAGE_BYTES: usize = 5 * 1024;

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
+use apiserver_core::cache::Entry;
+use apiserver_core::registry::{FieldValidation, Kind, check_size, fit_schema, set_defaults};
 use cel::Variables;
 use objects::fields::{ensure, restore};
 use objects::schema::Schema;
@@ -10,8 +12,6 @@ use serde_json::Value;
 
 use super::Attempt;
 use super::authorizer::Checks;
-use crate::cache::Entry;
-use crate::registry::{FieldValidation, Kind, check_size, fit_schema, set_defaults};
 
 pub struct View<'a> {
     pub version: &'a Kind,

@@ -3,6 +3,10 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use apiserver_core::admission::{Phase, annotate};
+use apiserver_core::metrics::Waiting;
+use apiserver_core::registry::Registry;
+use apiserver_external::outbound;
 use cel::Environment;
 use cel::admission::Expressions;
 use futures::future::join_all;
@@ -16,10 +20,6 @@ use super::matching::Matcher;
 use super::response::{CallError, Response, V1, V1BETA1};
 use super::view::View;
 use super::{Attempt, Configuration, Reinvocation};
-use crate::admission::{Phase, annotate};
-use crate::metrics::Waiting;
-use crate::outbound;
-use crate::registry::Registry;
 
 const DEFAULT_TIMEOUT_SECONDS: u64 = 10;
 /// Length of a response's warnings beyond which each is cut to [`SHORT_WARNING`], as upstream.

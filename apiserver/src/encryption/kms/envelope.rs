@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use apiserver_core::encryption::Cipher;
 use aws_lc_rs::hkdf::{HKDF_SHA256, Prk};
 use prost::Message;
-
-use crate::encryption::cipher::Cipher;
 
 /// The secret is the AES key itself, as Kubernetes wrote it up to 1.28.
 const KEY: i32 = 0;

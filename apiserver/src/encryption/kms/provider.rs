@@ -4,6 +4,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use apiserver_core::cache::Remake;
+use apiserver_core::encryption::MARK;
+use apiserver_external::config_file::file::require;
 use bytes::Bytes;
 use objects::fields::{map, text, text_or};
 use prost::Message;
@@ -12,9 +15,6 @@ use tokio::time::Instant;
 
 use super::envelope::{Envelope, Secret};
 use super::plugin::{Error, Plugin};
-use crate::cache::Remake;
-use crate::config_file::file::require;
-use crate::encryption::keys::MARK;
 
 /// Time for which writes go on after the plug-in last confirmed its key, as upstream.
 const SEED_LIFETIME: Duration = Duration::from_secs(180);

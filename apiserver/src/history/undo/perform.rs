@@ -3,6 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apiserver_core::admission::with_annotations;
+use apiserver_core::audit;
+use apiserver_core::call::Call;
+use apiserver_core::registry::{
+    DeleteOptions, Deleted, FieldValidation, Kind, Origin, Preconditions, Propagation, Scope,
+    WriteOptions, own_write::unless_gone, read_object,
+};
+use apiserver_core::request::{Head, Path, ResourcePath};
+use apiserver_core::response::{json_response, status_response};
 use futures::StreamExt;
 use http::Uri;
 use objects::decode::Format;
@@ -14,18 +23,9 @@ use serde_json::Value;
 use super::form::{self, Stage};
 use super::plan::{Planned, Work};
 use super::revert::revert;
-use crate::admission::with_annotations;
-use crate::audit;
-use crate::call::Call;
 use crate::history::api::{self, Object};
 use crate::history::rights::{Rights, path_of};
 use crate::history::states::recorded_part;
-use crate::registry::{
-    DeleteOptions, Deleted, FieldValidation, Kind, Origin, Preconditions, Propagation, Scope,
-    WriteOptions, own_write::unless_gone, read_object,
-};
-use crate::request::{Head, Path, ResourcePath};
-use crate::response::{json_response, status_response};
 
 /// Concurrent writes: enough to fill a group commit, few enough to leave capacity to other clients.
 const WORKERS: usize = 16;

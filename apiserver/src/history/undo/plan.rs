@@ -1,5 +1,6 @@
 //! The step for one wish, as far as the object alone decides it. Pure.
 
+use apiserver_core::registry::is_deleting;
 use objects::fields::text;
 use serde_json::Value;
 
@@ -9,7 +10,6 @@ use super::wish::{Wanted, Wish};
 use crate::history::api::{Step, Task};
 use crate::history::fields;
 use crate::history::states::recorded_part;
-use crate::registry::is_deleting;
 
 pub(super) struct Planned {
     pub step: Step,

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use apiserver_core::registry::{Registry, is_deleting};
 use objects::fields::text;
 use resources::Status;
 use serde_json::Value;
@@ -9,7 +10,6 @@ use serde_json::Value;
 use super::form::{self, DEFINITIONS};
 use super::plan::{Planned, Work};
 use crate::history::api::{Object, Task};
-use crate::registry::{Registry, is_deleting};
 
 /// The caches have reached the revision at which the wishes were read.
 pub(super) struct Relations<'a> {

@@ -2,6 +2,10 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::{Action, Record, Search, Term, View};
+use apiserver_core::registry::{Origin, Registry, WriteOptions, is_derived, refused};
+use apiserver_core::request::ResourcePath;
 use futures::StreamExt;
 use objects::fields::text;
 use resources::Status;
@@ -12,13 +16,9 @@ use super::plan::{Circumstances, Planned, Work, plan};
 use super::relations::Relations;
 use super::select::{Selected, select};
 use super::wish::{self, Wish};
-use crate::call::Call;
 use crate::history::api::{Options, Plan, Restore, Task, Undo};
 use crate::history::rights::{Rights, path_of};
 use crate::history::states::States;
-use crate::journal::{Action, Record, Search, Term, View};
-use crate::registry::{Origin, Registry, WriteOptions, is_derived, refused};
-use crate::request::ResourcePath;
 
 /// Microseconds without a further deletion after which the garbage collector counts as done.
 const QUIET: i64 = 500_000;

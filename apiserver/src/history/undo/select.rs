@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use apiserver_core::call::Call;
+use apiserver_core::journal::{Action, Record, Search, Term, View};
+use apiserver_core::registry::refused;
 use objects::fields::{number, text};
 use resources::Status;
 use resources::status::Reason;
 
-use crate::call::Call;
 use crate::history::api::Undo;
 use crate::history::causes::{Causes, check_size};
 use crate::history::rights::Rights;
 use crate::history::selection::Reference;
 use crate::history::states::States;
-use crate::journal::{Action, Record, Search, Term, View};
-use crate::registry::refused;
 
 /// The same whether it is missing or hidden from the user.
 const NO_CHANGE: &str = "such change of an object that you may get";

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use apiserver_core::journal::{Action, Record};
+use apiserver_core::registry::Registry;
 use bytes::Bytes;
 use objects::fields::{entry, items, text};
 use resources::Status;
@@ -9,8 +11,6 @@ use serde_json::Value;
 
 use crate::history::api::Object;
 use crate::history::states::States;
-use crate::journal::{Action, Record};
-use crate::registry::Registry;
 
 pub(super) struct Wish {
     pub object: Object,
@@ -120,7 +120,8 @@ pub(super) async fn of_objects(
             Some(key) => states.present(&object, key).await?,
             None => None,
         };
-        let is_noise = known.is_some_and(|kind| crate::registry::is_derived(&kind.row, &saved));
+        let is_noise =
+            known.is_some_and(|kind| apiserver_core::registry::is_derived(&kind.row, &saved));
         let wanted = match derived(&object, &saved) {
             _ if is_noise => continue,
             Some(derived) => derived,

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
+use apiserver_external::outbound::{self, Webhook};
 use base::error::chain;
 use bytes::Bytes;
 use objects::bounds::{MAX_VALUES, Size};
@@ -18,7 +19,6 @@ use serde_json::Value;
 
 use super::review;
 use crate::cache::{Change, Entry};
-use crate::outbound::{self, Webhook};
 use crate::registry::{Registry, unreadable};
 
 /// Time limit of one call, as upstream.

@@ -1,5 +1,5 @@
 //! Conversion of custom objects by a webhook
-//! ([adr/0019](../../../../docs/adr/0019-webhooks-convert-at-the-edge.md)).
+//! ([adr/0019](../../../../../docs/adr/0019-webhooks-convert-at-the-edge.md)).
 //!
 //! The store and the cache have each object in the version that it was written in. Requests convert what
 //! they read and write, so a webhook that is away fails only those that need it.

@@ -3,8 +3,7 @@
 use resources::resource::Verb;
 
 use super::Route;
-use crate::logs;
 
 pub const ROUTES: &[Route] = &[Route::new(("", "pods"), "log", Verb::Get, |call, kind, _| {
-    Box::pin(logs::serve(call, kind))
+    call.state.auxiliary.logs(call, kind)
 })];
