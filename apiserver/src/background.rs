@@ -1,6 +1,7 @@
 //! The apiserver's background tasks, none of which it can do without.
 
-use base::task::{Panic, catch_panic};
+use base::task::{BoxFuture, Panic, catch_panic};
+use futures::FutureExt;
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
@@ -13,13 +14,18 @@ pub struct Background {
 
 impl Background {
     pub fn spawn(&self, task: impl Future + Send + 'static) {
+        self.spawn_boxed(Box::pin(task.map(|_| ())));
+    }
+
+    fn spawn_boxed(&self, task: BoxFuture<'static, ()>) {
         let report = self.panic.clone();
         let watched = async move {
             if let Err(panic) = catch_panic(task).await {
                 report.send_replace(Some(panic));
             }
         };
-        self.tracker.spawn(watched.instrument(tracing::error_span!("part", name = %"apiserver")));
+        let span = tracing::error_span!("part", name = %"apiserver");
+        base::task::spawn(self.tracker.track_future(watched.instrument(span)));
     }
 
     pub async fn failed(&self) -> Panic {

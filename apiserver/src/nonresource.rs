@@ -8,6 +8,7 @@ use apiserver_core::response::{Reply, json_response, page_not_found, typed_respo
 use apiserver_core::state::State;
 use apiserver_core::tokens;
 use axum::body::Body;
+use base::order::Order;
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
 use http::request::Parts;
@@ -84,7 +85,7 @@ fn root(state: &State) -> Response<Body> {
     let served = state.registry.served();
     let mut paths = documents::discovery(&served).paths();
     paths.extend(PATHS);
-    paths.sort_unstable();
+    paths.order();
     paths.dedup();
     json_response(200, Bytes::from(json!({ "paths": paths }).to_string()))
 }

@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 
 use apiserver_core::api_service::Remotes;
 use apiserver_core::negotiation::Accept;
+use base::order::CollectOrdered;
 use bytes::Bytes;
 use resources::Status;
 use resources::resource::Resource;
@@ -103,7 +104,7 @@ impl Documents {
                 let url = format!("/openapi/v3/{path}?hash={}", document.hash);
                 (path.clone(), json!({ "serverRelativeURL": url }))
             })
-            .collect();
+            .collect_map();
         let mut foreign = Vec::new();
         for remote in remotes.values() {
             let Some(offer) = &remote.offer else { continue };

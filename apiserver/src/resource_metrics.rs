@@ -13,6 +13,7 @@ use apiserver_external::outbound::relay;
 use axum::Json;
 use axum::body::Body;
 use axum::response::IntoResponse;
+use base::order::CollectOrdered;
 use futures::StreamExt;
 use http::{HeaderMap, Method, Request, Uri};
 use objects::fields::{entry, has, items, number, text, text_or};
@@ -52,7 +53,7 @@ async fn measure(state: &State, path: &ResourcePath, query: &Query) -> Result<Va
         name => vec![state.registry.read_core(&path.plural, &path.namespace, name).await?],
     };
     let nodes: BTreeSet<String> =
-        objects.iter().map(|object| text(object, node_field).to_owned()).collect();
+        objects.iter().map(|object| text(object, node_field).to_owned()).collect_set();
     let asked = futures::stream::iter(nodes).map(|node: String| async move {
         let summary = tokio::time::timeout(TIMEOUT, summary(state, &node)).await;
         (node, summary.ok().flatten().unwrap_or_default())

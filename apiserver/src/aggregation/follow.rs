@@ -8,6 +8,7 @@ use apiserver_core::api_service::{Remote, is_remote};
 use apiserver_core::cache::{Interest, Subscription};
 use apiserver_core::metrics::Outages;
 use apiserver_core::registry::{Kind, Registry};
+use base::order::CollectOrdered;
 use certs::LiveClient;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -53,7 +54,7 @@ impl Aggregator {
     pub async fn run(self, stopping: CancellationToken) {
         let changed = self.kind.cache.subscribe(Interest::Everything);
         let mut followed: BTreeSet<String> =
-            self.registry.served().remotes().keys().cloned().collect();
+            self.registry.served().remotes().keys().cloned().collect_set();
         let mut loops: FuturesUnordered<_> =
             followed.iter().map(|name| self.follow(name.clone())).collect();
         loop {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apiserver_core::registry::Registry;
+use base::order::Order;
 use base::task::BoxFuture;
 use store_contract::{KeyRange, PutRequest, RangeRequest, Store, WatchRequest};
 use tokio::sync::watch;
@@ -149,7 +150,7 @@ fn address_of(key: &[u8], own_port: u16) -> Option<SocketAddr> {
 fn endpoints_among(serving: &[SocketAddr]) -> Vec<SocketAddr> {
     let mut all = serving.to_vec();
     all.retain(|address| objects::is_reachable(address.ip()));
-    all.sort_by_key(|address| (address.ip().to_string(), address.port()));
+    all.order_by_key(|address| (address.ip().to_string(), address.port()));
     all.dedup();
     if let Some(&first) = all.first() {
         all.retain(|other| other.port() == first.port() && other.is_ipv4() == first.is_ipv4());

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use apiserver_core::cache::{Entry, Objects};
+use base::order::{CollectOrdered, Order};
 use objects::fields::{at, entry, items};
 use resources::custom_resource::definition::CLEANUP_FINALIZER;
 use resources::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
@@ -50,7 +51,7 @@ pub struct NewStatus {
 impl Known {
     /// Takes the current definitions. `now` is the time of new conditions.
     pub fn update(&mut self, objects: &Objects, now: &str) -> Plan {
-        let names: BTreeSet<&str> = objects.values().map(|entry| entry.name()).collect();
+        let names: BTreeSet<&str> = objects.values().map(|entry| entry.name()).collect_set();
         let mut groups = BTreeSet::new();
         let mut changed = false;
         self.definitions.retain(|name, seen| {
@@ -73,7 +74,7 @@ impl Known {
             let mut rows: Vec<_> =
                 self.definitions.values().flat_map(|seen| seen.rows.clone()).collect();
             // Discovery has groups by name, and their best version first.
-            rows.sort_by_cached_key(|row| {
+            rows.order_by_key(|row| {
                 let priority = resources::custom_resource::definition::priority(&row.version);
                 (row.group.to_string(), std::cmp::Reverse(priority), row.plural.to_string())
             });

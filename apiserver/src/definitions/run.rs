@@ -105,7 +105,7 @@ impl Definitions {
             let Some((definition, names)) = self.known.definition(&name) else { continue };
             let task =
                 clean_up(self.registry.clone(), kind.clone(), name.clone(), definition, names);
-            self.cleanups.insert(name, self.tasks.spawn(task));
+            self.cleanups.insert(name, base::task::spawn_in(&mut self.tasks, task));
         }
         let registry = &self.registry;
         let writes = plan.statuses.into_iter().map(|new| write_status(registry, kind, new));

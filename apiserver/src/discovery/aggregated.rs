@@ -1,5 +1,6 @@
 //! Aggregated discovery: all groups of `/api` or `/apis` in one document (`apidiscovery.k8s.io`).
 
+use base::order::Order;
 use resources::resource::{Resource, Subresource};
 use serde_json::{Map, Value, json};
 
@@ -36,7 +37,7 @@ pub(super) fn group_discovery_list(version: &str, items: &[Value]) -> Value {
 
 fn version_discovery(version: &str, resources: &[&Resource]) -> Value {
     let mut sorted = resources.to_vec();
-    sorted.sort_by(|a, b| a.plural.cmp(&b.plural));
+    sorted.order_by(|a, b| a.plural.cmp(&b.plural));
     let resources: Vec<Value> =
         sorted.iter().map(|resource| resource_discovery(resource)).collect();
     json!({"version": version, "resources": resources, "freshness": "Current"})
@@ -59,7 +60,7 @@ fn resource_discovery(resource: &Resource) -> Value {
     }
     if !resource.subresources.is_empty() {
         let mut sorted = resource.all_subresources();
-        sorted.sort_by(|a, b| a.name.cmp(&b.name));
+        sorted.order_by(|a, b| a.name.cmp(&b.name));
         entry["subresources"] =
             sorted.iter().map(|subresource| subresource_discovery(resource, subresource)).collect();
     }

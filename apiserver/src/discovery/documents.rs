@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use apiserver_core::api_service::Remotes;
 use apiserver_core::negotiation::{Accept, MediaType};
+use base::order::Order;
 use bytes::Bytes;
 use objects::fields::{items, text};
 use resources::resource::Resource;
@@ -120,7 +121,7 @@ impl Documents {
     /// All discovery paths, for the index at `/`.
     pub fn paths(&self) -> Vec<&str> {
         let mut paths: Vec<&str> = self.paths.keys().map(String::as_str).collect();
-        paths.sort_unstable();
+        paths.order();
         paths
     }
 }

@@ -2,6 +2,7 @@
 //! groups.
 
 use aws_lc_rs::digest::{SHA256, digest};
+use base::order::Order;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use resources::custom_resource::CustomKind;
@@ -72,7 +73,7 @@ pub(super) fn resource_list(group_version: &str, resources: &[&Resource]) -> Val
             entries.push((position, entry));
         }
     }
-    entries.sort_by(|(a, _), (b, _)| a.cmp(b));
+    entries.order_by(|(a, _), (b, _)| a.cmp(b));
     let entries: Vec<Value> = entries.into_iter().map(|(_, entry)| entry).collect();
     let mut list = json!({
         "kind": "APIResourceList", "groupVersion": group_version, "resources": entries});

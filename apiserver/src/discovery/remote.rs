@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use apiserver_core::api_service::{Remote, Remotes};
+use base::order::Order;
 use objects::fields::{flag, items, number, text};
 use resources::custom_resource::definition::priority;
 use resources::resource::apiregistration::{GROUP, api_service};
@@ -32,12 +33,12 @@ pub(super) fn merge(groups: &mut Vec<Value>, remotes: &Remotes) {
         let mut versions = items(&group, "versions").to_vec();
         versions.retain(|version| version["version"] != remote.version);
         versions.push(version(remote));
-        versions.sort_by_cached_key(|version| {
+        versions.order_by_key(|version| {
             Reverse((priorities(&remote.group, version).1, priority(text(version, "version"))))
         });
         groups.push(json!({"metadata": {"name": remote.group}, "versions": versions}));
     }
-    groups.sort_by_cached_key(|group| {
+    groups.order_by_key(|group| {
         let name = text(group, "metadata.name");
         let highest =
             items(group, "versions").iter().map(|version| priorities(name, version).0).max();

@@ -132,7 +132,7 @@ impl Store for Encrypted {
         let watcher = self.store.watch(request).await?;
         let (sender, items) = mpsc::channel(WATCH_CHANNEL_CAPACITY);
         let opened = Watcher::new(watcher.created_revision, items);
-        tokio::spawn(self.clone().forward(watcher, sender));
+        base::task::spawn(self.clone().forward(watcher, sender));
         Ok(opened)
     }
 

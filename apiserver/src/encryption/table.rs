@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::CollectOrdered;
 use serde::{Deserialize, Serialize};
 
 use super::keys::{IDENTITY, Keys, Provider};
@@ -95,7 +96,7 @@ impl Table {
             self.check_reads(&format!("server {name}"), other)?;
         }
         let tables = others.values().chain([self]);
-        let prefixes: BTreeSet<&String> = tables.flat_map(|table| table.0.keys()).collect();
+        let prefixes: BTreeSet<&String> = tables.flat_map(|table| table.0.keys()).collect_set();
         let mut table = Self::default();
         for &prefix in &prefixes {
             let mut ids = self.readers(prefix.as_bytes());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -101,7 +102,8 @@ impl Walk {
             return;
         }
         let has_parts = if let (Some(old), Some(new)) = (members(old), members(new)) {
-            let keys: BTreeSet<&String> = old.into_iter().chain(new).flat_map(Map::keys).collect();
+            let keys: BTreeSet<&String> =
+                old.into_iter().chain(new).flat_map(Map::keys).collect_set();
             for key in &keys {
                 let (old, new) =
                     (old.and_then(|map| map.get(*key)), new.and_then(|map| map.get(*key)));
@@ -187,7 +189,7 @@ fn names<'a>(items: &'a [Value], key: &str) -> Option<Vec<&'a str>> {
     }
     let names: Vec<&str> =
         items.iter().map(|item| item.get(key)?.as_str()).collect::<Option<_>>()?;
-    (BTreeSet::from_iter(&names).len() == names.len()).then_some(names)
+    (names.iter().collect_set().len() == names.len()).then_some(names)
 }
 
 /// True if the names that both lists have stand in the same order.

@@ -12,6 +12,7 @@ use std::collections::{HashMap, HashSet};
 use apiserver_core::call::Call;
 use apiserver_core::journal::{Action, Record, Search, Term, View};
 use apiserver_core::registry::refused;
+use base::order::Order;
 use bytes::Bytes;
 use resources::Status;
 use serde_json::Value;
@@ -171,7 +172,7 @@ impl Listing<'_> {
             }
             changes.push(change);
         }
-        changes.sort_by_key(|change| -change.id);
+        changes.order_by_key(|change| -change.id);
         Ok(changes)
     }
 

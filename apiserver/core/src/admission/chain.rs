@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use resources::Status;
 
 use super::{
@@ -99,7 +100,7 @@ pub enum ChoiceError {
 }
 
 fn names() -> BTreeSet<&'static str> {
-    MUTATING.iter().chain(VALIDATING).map(|(name, _)| *name).chain(ASYNCHRONOUS).collect()
+    MUTATING.iter().chain(VALIDATING).map(|(name, _)| *name).chain(ASYNCHRONOUS).collect_set()
 }
 
 /// The enabled plug-ins, and their settings.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use objects::fields::{at, has, items, text};
 use objects::validation::FieldError;
 use resources::Status;
@@ -89,7 +90,7 @@ fn rights<'a>(old: &'a Value, new: &'a Value, own_node: Option<&str>) -> Vec<Rig
     let (before, after) = (items(old, "status.devices"), items(new, "status.devices"));
     let changed =
         before.iter().chain(after).filter(|one| !before.contains(one) || !after.contains(one));
-    let drivers: BTreeSet<&str> = changed.map(|device| text(device, "driver")).collect();
+    let drivers: BTreeSet<&str> = changed.map(|device| text(device, "driver")).collect_set();
     rights.extend(drivers.into_iter().map(|driver| Right {
         field: "status.devices",
         subresource: "driver",

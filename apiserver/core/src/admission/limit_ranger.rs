@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::Order;
 use objects::amounts::pod_amounts;
 use objects::amounts::quantity;
 use objects::bounds::{Budget, Excess, Size};
@@ -69,7 +70,7 @@ fn set_defaults(pod: &mut Value, range: &Value, budget: &mut Budget) -> Result<(
                         set.push(resource.clone());
                     }
                 }
-                set.sort_unstable();
+                set.order();
                 set.dedup();
                 if !set.is_empty() {
                     notes.push(format!("{} {what} for {word} {name}", set.join(", ")));

@@ -1,7 +1,6 @@
 //! The labels that a kubelet cannot give its node, because workloads are steered by them.
 
-use std::collections::BTreeSet;
-
+use base::order::CollectOrdered;
 use objects::fields::{ensure, entry, map, text};
 use serde_json::Value;
 
@@ -42,7 +41,7 @@ pub fn reserved_changes(new: &Value, old: &Value) -> Vec<String> {
         .filter_map(|node| map(node, "metadata.labels"))
         .flat_map(|labels| labels.keys());
     let changed = keys.filter(|key| is_reserved(key) && label(new, key) != label(old, key));
-    BTreeSet::from_iter(changed).into_iter().cloned().collect()
+    changed.collect_set().into_iter().cloned().collect()
 }
 
 /// Undoes the reserved labels that a kubelet of Coracle sets, and returns their keys. Earlier servers

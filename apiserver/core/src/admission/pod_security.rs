@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::Order;
 use objects::fields::{at, items, text};
 use resources::Status;
 use resources::resource::pod_security::{Level, show, violations};
@@ -116,7 +117,7 @@ fn existing_violations(request: &Request<'_>, lister: &dyn Lister) -> Vec<String
         others => format!("{} (and {others} other pods): {reasons}", names[0]),
     });
     let mut warnings: Vec<String> = lines.collect();
-    warnings.sort_unstable();
+    warnings.order();
     let level = "new PodSecurity enforce level";
     if !warnings.is_empty() {
         let name = request.name;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use base::order::Order;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
@@ -91,7 +92,7 @@ impl Writer {
         };
         let entries = fs::read_dir(self.path.parent().unwrap_or(&self.path))?;
         let mut backups: Vec<_> = entries.flatten().filter_map(dated).collect();
-        backups.sort_unstable();
+        backups.order();
         let Some((newest, _)) = backups.last() else { return Ok(()) };
         let Rotation { max_backups, max_age, .. } = self.rotation;
         for (newer, (time, path)) in backups.iter().rev().enumerate() {

@@ -1,5 +1,6 @@
 //! Users in JSON.
 
+use base::order::CollectOrdered;
 use objects::Identity;
 use objects::fields::{map, text};
 use serde_json::{Value, json};
@@ -27,7 +28,7 @@ pub fn read_user(user: &Value, name: &str) -> Identity {
         user: text(user, name).to_owned(),
         uid: text(user, "uid").to_owned(),
         groups: texts(user, "groups"),
-        extra: extra.map(|(key, values)| (key.clone(), texts(values, ""))).collect(),
+        extra: extra.map(|(key, values)| (key.clone(), texts(values, ""))).collect_map(),
     }
 }
 

@@ -67,7 +67,7 @@ impl PausedReplay {
     pub fn new(replay: Box<Replay>) -> Self {
         let replay = Arc::new(Mutex::new(Some(replay)));
         let (shared, pause) = (replay.clone(), tokio::time::sleep(MAX_PAUSE));
-        let timer = tokio::spawn(async move {
+        let timer = base::task::spawn(async move {
             pause.await;
             drop(shared.lock().map(|mut replay| replay.take()));
         });

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use base::order::Order;
 use bytes::Bytes;
 use store_contract::{
     Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, KeyRange, KeyValue,
@@ -95,7 +96,7 @@ impl Journal {
                 target: CompareTarget::ModRevision(header.revision + 1),
             },
         ];
-        let built = tokio::task::spawn_blocking(move || build(&kvs)).await;
+        let built = base::task::spawn_blocking(move || build(&kvs)).await;
         let mut success = vec![delete(range)];
         if let Some((name, pack, terms)) = built.map_err(|_| Error::Stopped)?? {
             success.push(RequestOp::Put(put(self.keys.pack(name), pack)));
@@ -172,7 +173,7 @@ fn fitting(fresh: &[KeyValue], span: i64) -> usize {
 fn build(fresh: &[KeyValue]) -> Result<Option<(PackName, Bytes, Bytes)>, Error> {
     let records = fresh.iter().filter_map(|kv| pack::single(kv).transpose());
     let mut records = records.collect::<Result<Vec<_>, _>>()?;
-    records.sort_by_key(|record| record.revision);
+    records.order_by_key(|record| record.revision);
     let Some((first, last)) = records.first().zip(records.last()) else { return Ok(None) };
     let (first, last) = (first.revision, last.revision);
     let time = records.iter().map(|record| record.time).max().unwrap_or_default();

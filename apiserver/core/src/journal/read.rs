@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use base::order::Order;
 use bytes::Bytes;
 use store_contract::{Error, KeyRange, KeyValue, RangeRequest, RangeResponse};
 
@@ -43,7 +44,7 @@ impl Search {
 
     pub fn of(terms: impl IntoIterator<Item = Term>) -> Self {
         let mut terms = Vec::from_iter(terms);
-        terms.sort_unstable();
+        terms.order();
         terms.dedup();
         Self { terms: Some(terms), ..Self::all() }
     }
@@ -198,6 +199,6 @@ impl Cursor<'_> {
 
     fn take_from(&mut self, records: &[Record]) {
         self.found.extend(records.iter().filter(|record| self.search.finds(record)).cloned());
-        self.found.sort_by_key(|record| record.revision);
+        self.found.order_by_key(|record| record.revision);
     }
 }

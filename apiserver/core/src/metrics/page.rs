@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use base::memory::Budget;
 use base::metrics::{Histogram, MetricType, Page, Slis, common_page};
+use base::order::CollectOrdered;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -111,7 +112,7 @@ fn write_objects(page: &mut Page, registry: &Registry) {
     let served = registry.served();
     // The versions of a resource have the same objects.
     let counts: BTreeMap<_, _> =
-        served.kinds().map(|kind| (kind.row.group_resource(), kind.cache.len())).collect();
+        served.kinds().map(|kind| (kind.row.group_resource(), kind.cache.len())).collect_map();
     let help = "Number of stored objects, by resource.";
     let family = page.family("apiserver_storage_objects", MetricType::Gauge, help);
     for (resource, count) in counts {

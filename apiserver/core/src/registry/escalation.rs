@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::order::CollectOrdered;
 use objects::fields::{has, text};
 use resources::Status;
 use serde_json::Value;
@@ -147,6 +148,6 @@ fn describe(missing: Vec<Rule>) -> String {
     let lines: BTreeSet<String> = verbs
         .iter()
         .map(|(target, verbs)| format!("{{{target}Verbs:{}}}", quoted(verbs)))
-        .collect();
+        .collect_set();
     Vec::from_iter(lines).join("\n")
 }

@@ -66,7 +66,7 @@ impl EventLeases {
         let (store, clock) = (self.store.clone(), self.sources.clock().clone());
         let mut revocations = self.revocations.lock().await;
         while revocations.try_join_next().is_some() {}
-        revocations.spawn(async move {
+        base::task::spawn_in(&mut revocations, async move {
             clock.sleep_until(clock.instant_at(end)).await;
             if let Err(error) = store.lease_revoke(id).await {
                 tracing::debug!(%error, "the lease of some Events was not revoked");

@@ -1,5 +1,6 @@
 //! Documents with which other services verify tokens: OpenID Connect discovery and the key set.
 
+use base::order::Order;
 use certs::{TokenKey, TokenKeys};
 use serde_json::{Value, json};
 
@@ -10,7 +11,7 @@ pub const KEY_SET_PATH: &str = "/openid/v1/jwks";
 /// `address` is the `host:port` at which the key set can be read.
 pub fn configuration(keys: &TokenKeys, issuer: &Issuer, address: &str) -> Value {
     let mut algorithms: Vec<&str> = keys.all().iter().map(TokenKey::algorithm).collect();
-    algorithms.sort_unstable();
+    algorithms.order();
     algorithms.dedup();
     let own = format!("https://{address}{KEY_SET_PATH}");
     json!({

@@ -62,12 +62,12 @@ fn answer(
         Encoding::Text | Encoding::Base64 => Kind::Text,
         Encoding::Binary => Kind::Binary,
     };
-    call.state.tasks.spawn(async move {
+    base::task::spawn(call.state.tasks.track_future(async move {
         match upgrade.stream().await {
             Ok(socket) => run(socket, kind, messages, upgrade.ended()).await,
             Err(error) => tracing::debug!(%error, "a client left before its WebSocket began"),
         }
-    });
+    }));
     Ok(response)
 }
 

@@ -67,7 +67,7 @@ pub fn relay(
         };
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             let client = upgrade.ok_or(Error::UnaskedUpgrade)?;
-            tokio::spawn(join(client, hyper::upgrade::on(&mut response)));
+            base::task::spawn(join(client, hyper::upgrade::on(&mut response)));
             return Ok(response.map(|_| Body::empty()));
         }
         remove_hop_by_hop(response.headers_mut());

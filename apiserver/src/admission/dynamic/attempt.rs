@@ -7,6 +7,7 @@ use apiserver_core::cache::{DamagedObject, Entry};
 use apiserver_core::registry::{
     FieldValidation, Kind, Propagation, Registry, Scope, Served, Write,
 };
+use base::order::Order;
 use objects::fields::text;
 use resources::Status;
 use serde_json::{Value, json};
@@ -79,7 +80,7 @@ impl<'a> Attempt<'a> {
             .filter(|kind| kind.cache.prefix() == asked.cache.prefix())
             .filter(|kind| subresource.is_empty() || kind.row.subresource(subresource).is_some())
             .collect();
-        versions.sort_by(|a, b| a.row.version.cmp(&b.row.version));
+        versions.order_by(|a, b| a.row.version.cmp(&b.row.version));
         versions.insert(0, asked);
         let namespace =
             served.resource("", "namespaces").and_then(|kind| kind.cache.get(namespace.as_bytes()));

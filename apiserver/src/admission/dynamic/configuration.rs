@@ -5,8 +5,8 @@ use std::sync::Arc;
 use apiserver_core::admission::Plugins;
 use apiserver_core::cache::{DamagedObject, Entry, Index, Indexed, ResourceCache};
 use apiserver_core::registry::{ADMISSION_GROUP, Served};
+use base::order::Order;
 use bytes::Bytes;
-use imbl::OrdMap;
 use serde_json::Value;
 
 use super::policy::{Binding, Policy};
@@ -16,23 +16,45 @@ pub(super) trait Compile {
     fn compile(object: &Value) -> Self;
 }
 
-struct ByName<T>(OrdMap<Bytes, Arc<T>>);
+/// Compiled objects, sorted by name. They are few and rarely change.
+struct ByName<T>(Vec<(Bytes, Arc<T>)>);
+
+impl<T> ByName<T> {
+    fn search(&self, name: &[u8]) -> Result<usize, usize> {
+        self.0.binary_search_by(|(other, _)| other[..].cmp(name))
+    }
+
+    fn get(&self, name: &[u8]) -> Option<Arc<T>> {
+        let (_, compiled) = &self.0[self.search(name).ok()?];
+        Some(compiled.clone())
+    }
+
+    fn values(&self) -> Vec<Arc<T>> {
+        self.0.iter().map(|(_, compiled)| compiled.clone()).collect()
+    }
+}
 
 impl<T> Default for ByName<T> {
     fn default() -> Self {
-        Self(OrdMap::new())
+        Self(Vec::new())
     }
 }
 
 impl<T: Compile> Indexed for ByName<T> {
     fn insert(&mut self, _: &ResourceCache, key: &Bytes, entry: &Arc<Entry>) {
         if let Some(object) = entry.resident_object() {
-            self.0.insert(key.clone(), Arc::new(T::compile(&object)));
+            let item = (key.clone(), Arc::new(T::compile(&object)));
+            match self.search(key) {
+                Ok(position) => self.0[position] = item,
+                Err(position) => self.0.insert(position, item),
+            }
         }
     }
 
     fn remove(&mut self, _: &ResourceCache, key: &Bytes, _: &Entry) {
-        self.0.remove(key);
+        if let Ok(position) = self.search(key) {
+            self.0.remove(position);
+        }
     }
 }
 
@@ -50,12 +72,12 @@ impl<T: Compile> Compiled<T> {
 
     /// In the order of their names.
     pub fn all(&self) -> Vec<Arc<T>> {
-        let all = self.0.as_ref().map(|index| index.with(|all| all.0.values().cloned().collect()));
+        let all = self.0.as_ref().map(|index| index.with(ByName::values));
         all.unwrap_or_default()
     }
 
     fn get(&self, name: &str) -> Option<Arc<T>> {
-        self.0.as_ref()?.with(|all| all.0.get(name.as_bytes()).cloned())
+        self.0.as_ref()?.with(|all| all.get(name.as_bytes()))
     }
 }
 
@@ -95,7 +117,7 @@ impl Configuration {
     /// Each binding with its policy, by the names of policy and binding.
     pub(super) fn bound_policies(&self) -> Vec<(Arc<Policy>, Arc<Binding>)> {
         let mut bindings = self.bindings.all();
-        bindings.sort_by(|a, b| a.policy.cmp(&b.policy));
+        bindings.order_by(|a, b| a.policy.cmp(&b.policy));
         bindings
             .into_iter()
             .filter_map(|binding| Some((self.policies.get(&binding.policy)?, binding)))

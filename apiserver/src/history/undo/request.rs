@@ -6,6 +6,7 @@ use apiserver_core::call::Call;
 use apiserver_core::journal::{Action, Record, Search, Term, View};
 use apiserver_core::registry::{Origin, Registry, WriteOptions, is_derived, refused};
 use apiserver_core::request::ResourcePath;
+use base::order::Order;
 use futures::StreamExt;
 use objects::fields::text;
 use resources::Status;
@@ -100,7 +101,7 @@ fn prepare(
         Task::Delete => -1 - it.stage as i32,
         Task::Restore | Task::Revert | Task::Keep | Task::Skip => it.stage as i32,
     };
-    all.sort_by(|one, other| {
+    all.order_by(|one, other| {
         (place(one), &one.step.object).cmp(&(place(other), &other.step.object))
     });
     Ok(all)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use apiserver_core::call::Call;
 use apiserver_core::journal::{Action, Record, Search, Term, View};
 use apiserver_core::registry::refused;
+use base::order::Order;
 use objects::fields::{number, text};
 use resources::Status;
 use resources::status::Reason;
@@ -33,7 +34,7 @@ pub(super) async fn select(call: &Call, view: &View<'_>, undo: &Undo) -> Result<
         (Some(change), None, None) => of_request(view, change).await?,
         _ => return Err(Status::bad_request("name one of a change, an object and a release")),
     };
-    chosen.sort_by_key(|record| record.revision);
+    chosen.order_by_key(|record| record.revision);
     let first = chosen[0].clone();
     if !Rights::of(call).reach("get", &first).await {
         return Err(not_found(NO_CHANGE));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use apiserver_core::journal::{Action, Record};
 use apiserver_core::registry::Registry;
+use base::order::CollectOrdered;
 use bytes::Bytes;
 use objects::fields::{entry, items, text};
 use resources::Status;
@@ -90,7 +91,7 @@ pub(super) async fn of_objects(
                 .map(|path| text(it, path).to_owned())
         })
         .map(|[group, kind, plural]| ((group, kind), plural))
-        .collect();
+        .collect_map();
     let mut wishes = BTreeMap::new();
     for (at, saved) in objects.into_iter().enumerate() {
         let [version, kind, namespace, name, uid] =

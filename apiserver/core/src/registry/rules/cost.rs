@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use base::order::Order;
 use objects::validation::FieldError;
 
 const EXPRESSION_LIMIT: u64 = 10_000_000;
@@ -28,7 +29,7 @@ impl Costs {
         let name = "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema";
         let Some(error) = excess(path, name, total, SCHEMA_LIMIT) else { return Vec::new() };
         self.0.retain(|(cost, _)| *cost >= SCHEMA_LIMIT / 100);
-        self.0.sort_by_key(|(cost, _)| Reverse(*cost));
+        self.0.order_by_key(|(cost, _)| Reverse(*cost));
         let detail = "contributed to estimated rule cost total exceeding cost limit for entire \
                       OpenAPIv3 schema";
         let named = self.0.into_iter().take(MAX_NAMED);
