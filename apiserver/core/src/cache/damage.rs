@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use resources::Status;
-use store_contract::{Damaged, Error, KeyValue};
+use resources::status::Trigger;
+use store_contract::{Damaged, KeyValue};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{object} cannot be read: {cause}")]
@@ -14,10 +15,11 @@ pub struct DamagedObject {
 
 impl From<DamagedObject> for Status {
     fn from(damaged: DamagedObject) -> Self {
-        match damaged.cause {
+        let status = match damaged.cause {
             Damaged::Repairing => Self::unavailable(damaged.to_string()).retry_after(1),
             Damaged::Lost => Self::internal(damaged.to_string()),
-        }
+        };
+        Self { trigger: Some(Trigger::Damage), ..status }
     }
 }
 
@@ -27,9 +29,7 @@ pub fn read_value(kv: &KeyValue) -> Result<Bytes, DamagedObject> {
     kv.value.read().map_err(|cause| DamagedObject { object: object(), cause })
 }
 
-/// True for a failure by a damaged value, or by the alarm that it raises. The API has no reason for
-/// these, so the text decides.
+/// True for a failure by a damaged value, or by the alarm that it raises.
 pub fn is_damage(status: &Status) -> bool {
-    let causes = [Error::Corrupt, Damaged::Repairing.into(), Damaged::Lost.into()];
-    status.code >= 500 && causes.iter().any(|cause| status.message.ends_with(&cause.to_string()))
+    status.trigger == Some(Trigger::Damage)
 }

@@ -4,8 +4,9 @@
 use std::hash::{BuildHasher, RandomState};
 
 use objects::fields::text;
-use objects::quota::{charge, is_charged_update};
+use objects::quota::{Refusal, charge, is_charged_update};
 use resources::Status;
+use resources::status::{Target, Trigger};
 use serde_json::Value;
 use tokio::sync::Mutex;
 
@@ -54,7 +55,7 @@ impl Registry {
             }
             let (mut quota, managed) = quotas.decode_owned(&entry.value()?)?;
             let raised = charge(&quota, &resource, object, old, self.sources.now())
-                .map_err(|refusal| Status::forbidden(target, &refusal.to_string()))?;
+                .map_err(|refusal| forbidden(target, &refusal))?;
             if raised.is_empty() {
                 continue;
             }
@@ -89,4 +90,9 @@ impl Registry {
         }
         Err(self.too_contended(scope))
     }
+}
+
+fn forbidden(target: Target<'_>, refusal: &Refusal) -> Status {
+    let trigger = matches!(refusal, Refusal::Exceeded { .. }).then_some(Trigger::ExceededQuota);
+    Status { trigger, ..Status::forbidden(target, &refusal.to_string()) }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use resources::Status;
+use resources::status::Trigger;
 use store_contract::{
     Compare, CompareResult, CompareTarget, Damaged, DeleteRangeRequest, KeyRange, KeyValue,
     PutRequest, RangeRequest, RequestOp, ResponseOp, Store, Txn,
@@ -250,7 +251,8 @@ fn delete(key: Bytes) -> RequestOp {
 /// An error of the store as a Status.
 pub fn refused(error: store_contract::Error) -> Status {
     use store_contract::Error as E;
-    match error {
+    let trigger = matches!(error, E::Corrupt | E::Damaged(_)).then_some(Trigger::Damage);
+    let status = match error {
         E::Compacted { .. } => {
             Status::expired("The resourceVersion for the provided list or watch is too old.")
         }
@@ -291,5 +293,6 @@ pub fn refused(error: store_contract::Error) -> Status {
         | E::Membership(_)
         | E::Fatal { .. }
         | E::Remote { .. } => Status::internal(error.to_string()),
-    }
+    };
+    Status { trigger, ..status }
 }

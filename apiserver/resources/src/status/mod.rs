@@ -7,4 +7,4 @@ mod refusals;
 mod types;
 
 pub use refusals::{ResourceName, Target};
-pub use types::{Cause, Details, Reason, Status};
+pub use types::{Cause, Details, Reason, Status, Trigger};

@@ -109,11 +109,29 @@ pub struct Status {
     pub details: Option<Box<Details>>,
     /// `metadata.continue`: token to continue a list after the old one expired.
     pub continue_token: Option<String>,
+    /// Known only within the server: clients do not get it.
+    pub trigger: Option<Trigger>,
+}
+
+/// Conditions that the server has to tell apart, and for which the API has no [`Reason`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    /// A damaged value in the store, or the alarm that it raises.
+    Damage,
+    /// A write that needs more than a ResourceQuota has left.
+    ExceededQuota,
 }
 
 impl Status {
     pub fn new(code: u16, reason: Reason, message: impl Into<String>) -> Self {
-        Self { code, reason, message: message.into(), details: None, continue_token: None }
+        Self {
+            code,
+            reason,
+            message: message.into(),
+            details: None,
+            continue_token: None,
+            trigger: None,
+        }
     }
 
     pub fn with_details(mut self, details: Details) -> Self {

@@ -17,7 +17,7 @@ use http::Uri;
 use objects::decode::Format;
 use objects::fields::{items, text};
 use resources::Status;
-use resources::status::Reason;
+use resources::status::{Reason, Trigger};
 use serde_json::Value;
 
 use super::form::{self, Stage};
@@ -112,7 +112,7 @@ impl Performer<'_> {
             Err(status)
                 if status.reason != Reason::AlreadyExists
                     && (name.is("", "persistentvolumeclaims")
-                        || !status.message.contains("exceeded quota")) =>
+                        || status.trigger != Some(Trigger::ExceededQuota)) =>
             {
                 Err(status)
             }
