@@ -6,6 +6,7 @@ mod configuration;
 mod keys;
 mod kms;
 mod layer;
+mod pages;
 mod rewrite;
 mod rotation;
 mod servers;

@@ -18,10 +18,8 @@ use store_contract::{
 use super::Encrypted;
 use super::keys::{Keys, Provider};
 use super::kms;
+use super::pages::Pages;
 use super::table::Refusal;
-
-/// Values that are read, and rewritten, at a time.
-pub const PAGE: i64 = 64;
 
 /// A key in the store whose value no provider reads, and the provider that wrote it. A server that went
 /// on would show the object as missing.
@@ -54,7 +52,7 @@ impl Encrypted {
         let mut rewritten = 0;
         let prefixes: Vec<String> = keys.prefixes().cloned().collect();
         for prefix in prefixes {
-            rewritten += self.rewrite_range(keys, KeyRange::prefix(prefix)).await?;
+            rewritten += self.rewrite_prefix(keys, prefix).await?;
         }
         rewritten += journal
             .rewrite(&Search::all(), &mut Resealer { layer: self, keys, has_begun: false })
@@ -73,25 +71,20 @@ impl Encrypted {
         Ok(note(&*self.store, progress).await?)
     }
 
-    async fn rewrite_range(&self, keys: &Keys, mut range: KeyRange) -> Result<usize, ChangeError> {
+    async fn rewrite_prefix(&self, keys: &Keys, prefix: String) -> Result<usize, ChangeError> {
         let mut rewritten = 0;
-        loop {
-            let request =
-                RangeRequest { range: range.clone(), limit: PAGE, ..RangeRequest::default() };
-            let page = self.store.range(request).await?;
+        let mut pages = Pages::new(&*self.store, prefix);
+        while let Some(page) = pages.next().await? {
             let mut writes = Vec::new();
-            for kv in &page.kvs {
+            for kv in &page {
                 writes.extend(self.plan(keys, kv).await?.map(|txn| self.txn(txn)));
             }
             if rewritten == 0 && !writes.is_empty() {
                 self.note_progress(REWRITE_BEGUN).await?;
             }
             rewritten += try_join_all(writes).await?.len();
-            match page.kvs.last() {
-                Some(last) if page.more => range.key = [&last.key[..], b"\0"].concat().into(),
-                _ => return Ok(rewritten),
-            }
         }
+        Ok(rewritten)
     }
 
     /// The write of a value with a former key. If it has changed meanwhile, it has the new key.

@@ -5,10 +5,10 @@ use apiserver_core::encryption::is_encrypted;
 use apiserver_core::journal::{Editor, Journal, Record, Search};
 use async_trait::async_trait;
 use bytes::Bytes;
-use store_contract::{KeyRange, RangeRequest};
 
 use super::keys::{Keys, Provider};
-use super::rewrite::{ChangeError, PAGE};
+use super::pages::Pages;
+use super::rewrite::ChangeError;
 use super::table::Refusal;
 use super::{Encrypted, Encryption, kms};
 
@@ -22,18 +22,13 @@ impl Encrypted {
         let mut check = Check { encryption: &self.encryption, new, refusal: None };
         let prefixes: Vec<String> = self.encryption.keys().prefixes().cloned().collect();
         for prefix in prefixes {
-            let mut range = KeyRange::prefix(prefix);
-            while check.refusal.is_none() {
-                let request =
-                    RangeRequest { range: range.clone(), limit: PAGE, ..RangeRequest::default() };
-                let page = self.store.range(request).await?;
-                for kv in &page.kvs {
+            let mut pages = Pages::new(&*self.store, prefix);
+            while check.refusal.is_none()
+                && let Some(page) = pages.next().await?
+            {
+                for kv in &page {
                     let stored = read_value(kv)?;
                     check.visit(&kv.key, &stored).await?;
-                }
-                match page.kvs.last() {
-                    Some(last) if page.more => range.key = [&last.key[..], b"\0"].concat().into(),
-                    _ => break,
                 }
             }
         }

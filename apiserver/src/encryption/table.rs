@@ -41,7 +41,7 @@ pub enum Refusal {
 pub struct Choice {
     /// The configured providers, led by one that all servers read.
     pub table: Table,
-    /// What the rewrite waits for, unless all servers write with this one's first providers.
+    /// The reason why the rewrite waits; `None` if all servers write with this one's first providers.
     pub waiting: Option<String>,
 }
 
