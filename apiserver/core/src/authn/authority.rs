@@ -13,10 +13,12 @@ use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 
+use super::revocations::RevocationLists;
+
 pub struct AuthorityFile {
     trusted: Box<dyn Fn() -> Arc<Trusted> + Send + Sync>,
     /// The lists beside the file, where `coracle certs` writes them.
-    revoked: Option<RevocationFile>,
+    revoked: Option<RevocationLists>,
 }
 
 struct Trusted {
@@ -40,7 +42,8 @@ fn all(pem: &str) -> Result<Trusted, String> {
 impl AuthorityFile {
     pub fn open(authorities: &Authorities) -> Result<Self, FileError> {
         let open = |path: &Path, parse| {
-            let revoked = Some(RevocationFile::of_cluster(path.with_file_name(REVOCATION_LISTS)));
+            let lists = RevocationFile::of_cluster(path.with_file_name(REVOCATION_LISTS));
+            let revoked = Some(RevocationLists::new(lists));
             Followed::open(path, parse).map(|file: Followed<Trusted>| Self {
                 trusted: Box::new(move || file.current()),
                 revoked,
@@ -74,9 +77,9 @@ impl AuthorityFile {
     }
 
     fn is_revoked(&self, chain: &[CertificateDer<'_>]) -> bool {
-        match self.revoked.as_ref().map(RevocationFile::read) {
+        match self.revoked.as_ref().map(|lists| lists.name_any_of(chain)) {
             None => false,
-            Some(Ok(revoked)) => revoked.names_any_of(chain),
+            Some(Ok(is_revoked)) => is_revoked,
             Some(Err(error)) => {
                 tracing::error!("a client certificate is refused: {}", base::error::chain(&error));
                 true

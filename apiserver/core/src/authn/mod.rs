@@ -10,6 +10,7 @@ mod bearer;
 mod bootstrap_token;
 mod front_proxy;
 mod request;
+mod revocations;
 mod service_account;
 mod settings;
 mod token_file;
