@@ -10,7 +10,7 @@ from .api import NAMESPACE, WIDGETS, Api
 from .checks import Object, Write
 from .widgets import type_of
 
-# Changes that a watch takes from the server's cache at once: BATCH_CHANGES in apiserver/src/cache/ring.rs.
+# Changes that a watch takes from the server's cache at once: BATCH_CHANGES in apiserver/core/src/cache/ring.rs.
 BATCH = 64
 BURST_EVENTS, BURST_MAPS = 100, 16
 

@@ -42,7 +42,7 @@ pub const APISERVER: Kind = Kind {
     name: "kube-apiserver",
     part: "apiserver",
     helpers: &["endpoints"],
-    crates: &["apiserver"],
+    crates: &["apiserver", "apiserver_core", "apiserver_external"],
     labels: &[("component", "kube-apiserver"), CONTROL_PLANE],
     restarts: false,
     ..UPSTREAM
