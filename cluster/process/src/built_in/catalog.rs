@@ -33,7 +33,7 @@ pub const ETCD: Kind = Kind {
     name: "etcd",
     part: "store",
     helpers: &["erasure", "space", "takeover"],
-    crates: &["store", "openraft", "sled"],
+    crates: &["store", "store_client", "store_state", "openraft", "sled"],
     labels: &[("component", "etcd"), CONTROL_PLANE],
     restarts: false,
     ..UPSTREAM
