@@ -11,7 +11,6 @@ use axum::http::{HeaderValue, Request, Response};
 use futures::{AsyncBufReadExt, StreamExt};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use hyper_util::rt::TokioIo;
 use kube::client::Body;
 use objects::Identity;
 use proxy::policy::Gate;
@@ -133,8 +132,5 @@ async fn exchange(
     stream: UnixStream,
     request: Request<Body>,
 ) -> Result<Response<Incoming>, BoxError> {
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection);
-    Ok(sender.send_request(request).await?)
+    Ok(http_client::Stream::new(stream).send_once(request.map(http_client::Body::new)).await?)
 }

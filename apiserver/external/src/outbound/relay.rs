@@ -7,7 +7,6 @@ use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, Version};
 use http_client::{Connector, Proxy, Versions};
 use http_server::Upgrade;
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
@@ -90,9 +89,7 @@ async fn send_under_either_name(
         }
         first => first?,
     };
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection.with_upgrades());
-    Ok(sender.send_request(request).await?)
+    stream.send_once(request).await
 }
 
 /// Copies in both directions until both have ended, or the client's listener ends the connection.

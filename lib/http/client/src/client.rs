@@ -55,15 +55,7 @@ impl Client {
         &self,
         request: Request<Full<Bytes>>,
     ) -> BoxFuture<'_, Result<Response<Incoming>, Error>> {
-        self.send_streaming(request.map(Body::new))
-    }
-
-    /// As [`Self::send`], for a body that is not yet whole.
-    pub fn send_streaming(
-        &self,
-        request: Request<Body>,
-    ) -> BoxFuture<'_, Result<Response<Incoming>, Error>> {
-        Box::pin(self.exchange(request))
+        Box::pin(self.exchange(request.map(Body::new)))
     }
 
     async fn exchange(&self, mut request: Request<Body>) -> Result<Response<Incoming>, Error> {
