@@ -24,11 +24,11 @@ const PARTS: [&str; 9] = [
     "scheduler/",
     "store/",
 ];
-/// Uses of another part: flannel keeps its leases in any etcd, and `store` has the client.
-const ALLOWED: [(&str, &str); 1] = [("pod-network", "store")];
 /// Uses that the floors would allow: pod logic and hollow pods need nothing of Linux's containers.
 const FORBIDDEN: [(&str, &str); 2] =
     [("kubelet-lite", "container-runtime"), ("kubelet-lite", "network")];
+/// Crates that `run` composes. None of them uses another.
+const ROOMS: [&str; 3] = ["run-data-plane", "run-helm", "run-isolated"];
 /// The crate that every crate's tests depend on.
 const FEATURES: &str = "features";
 
@@ -128,7 +128,8 @@ impl Metadata {
                 let fits = self
                     .floor(&package.manifest_path)
                     .may_use(self.floor(&folder.join("Cargo.toml")));
-                if FORBIDDEN.contains(&pair) || !fits && !ALLOWED.contains(&pair) {
+                let are_both_rooms = ROOMS.contains(&pair.0) && ROOMS.contains(&pair.1);
+                if FORBIDDEN.contains(&pair) || are_both_rooms || !fits {
                     faults.push(format!("{} must not use {}", pair.0, pair.1));
                 }
             }
@@ -216,9 +217,10 @@ mod tests {
             ("store", "certs/tool", None, false),
             ("cluster", "store", None, true),
             ("cluster", "coracle", None, false),
+            ("cluster/run", "cluster/run-helm", None, true),
+            ("cluster/run-isolated", "cluster/run-helm", None, false),
         ] {
-            let dependency =
-                json!({"name": used, "kind": kind, "path": format!("/w/{used}"), "features": []});
+            let dependency = json!({"name": used.rsplit('/').next(), "kind": kind, "path": format!("/w/{used}"), "features": []});
             let faults = workspace(&[(user, dependency)]).floor_faults();
             assert_eq!(faults.is_empty(), is_allowed, "{user} uses {used}: {faults:?}");
         }
