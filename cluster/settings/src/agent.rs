@@ -2,24 +2,29 @@
 
 use std::path::PathBuf;
 
+use crate::cluster::node_marks::NODE_TAINTS;
+use crate::declaration::Declared;
 use crate::flags::node_name;
 use crate::kinds::Directory;
 use crate::kubernetes_version::KubernetesVersion;
 use crate::node::preset::Preset;
 use crate::server::server_url;
 use crate::token::TokenFlags;
-use crate::{OfRole, Role};
+use crate::{Key, OfRole, Role, key, keys};
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Declared)]
 #[command(mut_args(for_agent))]
+#[setting(scope = EachNode, topic = Cluster)]
 pub struct AgentSettings {
     /// Any server of the cluster; the agent learns of the others. Needed at the first start
     #[arg(long, value_name = "URL", value_parser = server_url)]
+    #[setting(common(Agent), effect = OneStart)]
     pub server: Option<String>,
     #[command(flatten)]
     pub token: TokenFlags,
     /// Data directory of the node [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    #[setting(common(Agent), effect = Lasting)]
     pub data_dir: Option<Directory>,
     #[command(flatten)]
     pub volumes: crate::of_server::VolumesPlace,
@@ -43,20 +48,20 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
             .then(PathBuf::new)
             .ok_or("an agent keeps this in --data-dir; `coracle kubelet` has the flag")
     };
-    match flag.get_id().as_str() {
-        "kubeconfig" | "bootstrap_kubeconfig" | "root_dir" => {
+    match Key::from_flag(&flag) {
+        key if keys!["kubeconfig", "bootstrap-kubeconfig", "root-dir"].contains(&key) => {
             flag.required(false).hide(true).default_value(UNSET).value_parser(withdrawn)
         }
-        "hostname_override" => {
-            flag.long("node-name").alias("hostname-override").value_parser(node_name)
+        key if key == key!("hostname-override") => {
+            flag.long(key!("node-name").name()).alias("hostname-override").value_parser(node_name)
         }
-        "register_with_taints" => {
-            flag.long("node-taints").alias("register-with-taints").visible_alias("node-taint")
+        key if key == key!("register-with-taints") => {
+            flag.long(NODE_TAINTS.name()).alias("register-with-taints").visible_alias("node-taint")
         }
-        "node_labels" => flag.visible_alias("node-label"),
-        "node_ip" => flag.visible_alias("advertise-address"),
-        "address" => flag.visible_alias("bind-address"),
-        "config" => {
+        key if key == key!("node-labels") => flag.visible_alias("node-label"),
+        key if key == key!("node-ip") => flag.visible_alias("advertise-address"),
+        key if key == key!("address") => flag.visible_alias("bind-address"),
+        key if key == key!("config") => {
             flag.help("The cluster's coracle.yaml, k3s's config.yaml or a KubeletConfiguration; flags override it")
         }
         _ => flag,

@@ -5,14 +5,8 @@ use std::path::Path;
 use clap::ArgAction;
 use local::command_line::CommandLine;
 
-use crate::cluster::isolation;
+use crate::declaration::Effect;
 use crate::{Record, Recorded};
-
-/// Settings that serve one start only.
-const SPENT: [&str; 6] = ["ephemeral", "memory", "replace", "server", "token", "token-file"];
-/// Settings whose effect the data directory keeps without them.
-const KEPT: [&str; 5] =
-    ["data-dir", "kubernetes-version", "node-name", "service-cluster-ip-range", "volumes-dir"];
 
 impl Recorded {
     /// The flags whose effect ends if `next` replaces these settings; `None` if there are none. A setting with a new
@@ -25,12 +19,10 @@ impl Recorded {
             flag.is_some_and(|flag| matches!(flag.get_action(), ArgAction::Append))
         };
         let mut dropped = self.record.values.clone();
-        self.secrets.iter().for_each(|name| dropped.switch_on(name));
-        dropped.retain(|name| {
-            !SPENT.contains(&name) && !KEPT.contains(&name) && !isolation::FLAGS.contains(&name)
-        });
-        dropped.0.retain(|name, value| {
-            let Some(new) = next.0.get(name) else { return true };
+        self.secret_keys().for_each(|name| dropped.switch_on(name));
+        dropped.retain(|key| key.effect() == Effect::WhileGiven);
+        dropped.by_name.retain(|name, value| {
+            let Some(new) = next.by_name.get(name) else { return true };
             value.items.retain(|item| !new.items.contains(item));
             is_list(name) && !value.items.is_empty()
         });

@@ -5,11 +5,25 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
+use kubelet_lite::RuntimeKind;
+
+use crate::{Key, key};
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     #[default]
     Text,
     Json,
+}
+
+/// The one spelling of a value that is recorded, which earlier releases know too.
+pub(crate) fn canonical<'a>(key: Key, value: &'a str) -> &'a str {
+    if key == key!("runtime") && value == "simulated" { "hollow" } else { value }
+}
+
+pub(crate) fn runtime(text: &str) -> Result<RuntimeKind, <RuntimeKind as std::str::FromStr>::Err> {
+    canonical(key!("runtime"), text).parse()
 }
 
 /// A duration in Go's syntax that is not zero.
@@ -82,7 +96,7 @@ pub fn assignments(text: &str) -> BTreeMap<String, String> {
         inner.unwrap_or(value).to_owned()
     };
     let pairs = lines.filter_map(|line| line.trim_start_matches("export ").split_once('='));
-    pairs.map(|(name, value)| (name.trim().to_owned(), unquoted(value.trim()))).collect()
+    pairs.map(|(name, value)| (name.trim().to_owned(), unquoted(value.trim()))).collect_map()
 }
 
 /// Parses a group of flags as a command that has no others.

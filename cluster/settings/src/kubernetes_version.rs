@@ -3,14 +3,16 @@
 use kubernetes::Minor;
 use local::exit::Usage;
 
+use crate::declaration::Declared;
+
 /// As kubebuilder's projects name it.
 const ENVTEST_VARIABLE: &str = "ENVTEST_K8S_VERSION";
-pub const FLAG: &str = "kubernetes-version";
 
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, Declared)]
 pub struct KubernetesVersion {
     /// Act as this version of Kubernetes, which may be up to three older than the newest [default: the newest]
     #[arg(long, alias = "emulated-version", value_name = "1.MINOR")]
+    #[setting(scope = EachNode, topic = Cluster, effect = Lasting)]
     pub kubernetes_version: Option<Minor>,
 }
 

@@ -6,8 +6,9 @@
 //! files ──────────┘                      └─► settings.json ─► start, backup, restore, upgrade, ls, bundle
 //! ```
 //!
-//! A setting is one field of a part's struct. Its flag, help, field in the file and schema follow from that, and its
-//! type (see [`kinds`]) tells whether a path is anchored, a file backed up or a secret withheld.
+//! A setting is one field of a part's struct. Its flag, help, scope and schema follow from that [`declaration`], and
+//! its type (see [`kinds`]) tells whether a path is anchored, a file backed up or a secret withheld. Code that has a
+//! [`Record`] and no struct names a setting with [`key!`], which the compiler checks.
 
 // The portable modules also serve the others. The default build finds the code that is really dead.
 #![cfg_attr(not(feature = "node"), allow(dead_code))]
@@ -19,6 +20,7 @@ pub mod cluster;
 pub mod cluster_file;
 pub mod component_flags;
 pub mod controllers;
+pub mod declaration;
 pub mod documents;
 #[cfg(feature = "node")]
 mod dropped;
@@ -29,6 +31,7 @@ pub mod kubernetes_version;
 pub mod logging;
 pub mod manifests;
 pub mod moved;
+mod names;
 #[cfg(feature = "node")]
 pub mod node;
 #[cfg(feature = "node")]
@@ -40,11 +43,13 @@ mod role;
 pub mod scheduler;
 #[cfg(feature = "node")]
 pub mod server;
+pub mod switches;
 pub mod test_cluster;
 pub mod tls;
 pub mod token;
-pub mod values;
+mod values;
 
+pub use self::names::Key;
 pub use self::record::Record;
 pub use self::recorded::Recorded;
 pub use self::role::{Given, OfRole, Role};

@@ -2,12 +2,14 @@
 
 use tracing_subscriber::EnvFilter;
 
+use crate::declaration::Declared;
 use crate::flags::Format;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Declared)]
+#[setting(scope = EachNode, topic = Logging)]
 pub struct LogOptions {
     /// Format of the log on standard error
-    #[arg(long, global = true, value_enum, default_value_t, env = "CORACLE_LOG_FORMAT")]
+    #[arg(long, global = true, default_value = "text", env = "CORACLE_LOG_FORMAT")]
     pub log_format: Format,
     /// Minimum log level: error, warn, info, debug or trace; or directives such as
     /// `info,apiserver=debug`

@@ -3,11 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
+use base::order::Order;
 use findings::{Findings, Refusals};
 use local::exit::Usage;
 use objects::fields::{items, text};
 use serde_json::Value;
 
+use crate::declaration::Declared;
 use crate::documents::decode_all;
 use crate::kinds::Input;
 
@@ -30,10 +32,11 @@ const MAX_DEPTH: usize = 16;
 /// Kinds that other objects need.
 const FIRST: [&str; 2] = ["CustomResourceDefinition", "Namespace"];
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 pub struct Manifests {
     /// Apply a manifest, or all in a directory, at each start and before the cluster is ready; may be repeated
     #[arg(long, value_name = "FILE|DIR")]
+    #[setting(scope = Machine, topic = Nodes, common(Up, Test), adds_to_file)]
     apply: Vec<Input>,
 }
 
@@ -88,7 +91,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Refusals> {
 
 /// Puts definitions and namespaces first, and keeps the order otherwise.
 pub fn sort(all: &mut [Manifest]) {
-    all.sort_by_key(|one| !FIRST.contains(&text(&one.object, "kind")));
+    all.order_by_key(|one| !FIRST.contains(&text(&one.object, "kind")));
 }
 
 /// The files that a value of `--apply` stands for.
@@ -127,7 +130,7 @@ fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> 
     let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
     entries.retain(|path| !path.file_name().unwrap_or_default().to_string_lossy().starts_with('.'));
     entries.retain(|path| !base::file::with_ending(path, SKIP).exists());
-    entries.sort();
+    entries.order();
     let mut found = Vec::new();
     for path in entries {
         if path.is_dir() {

@@ -10,9 +10,11 @@ use local::exit::Usage;
 use local::files::{self, cannot};
 use objects::schedule::Schedule;
 
+use crate::declaration::Declared;
 use crate::kinds::{Directory, Output, Secret};
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, Declared)]
+#[setting(scope = EachNode, topic = Kubeconfig)]
 pub struct KubeconfigOutput {
     /// Keep a copy of the administrator's kubeconfig in this file
     #[arg(long, value_name = "FILE")]
@@ -22,6 +24,7 @@ pub struct KubeconfigOutput {
     write_kubeconfig_mode: Option<u32>,
     /// Group that owns them, by name or number
     #[arg(long, value_name = "GROUP")]
+    #[setting(value_type = IntegerOrText)]
     write_kubeconfig_group: Option<String>,
 }
 
@@ -63,7 +66,8 @@ fn group_id(name: &str) -> anyhow::Result<u32> {
     id.with_context(|| format!("--write-kubeconfig-group: this host has no group {name:?}"))
 }
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, Declared)]
+#[setting(scope = EachNode, topic = Store)]
 pub struct BackupSchedule {
     /// Back up this server at the times of a cron expression, in UTC
     #[arg(long, value_name = "CRON", requires = "backup_repository", value_parser = objects::schedule::parse)]
@@ -112,10 +116,11 @@ pub fn recipient(text: &str) -> Result<age::x25519::Recipient, &'static str> {
     })
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 pub struct VolumesPlace {
     /// Keep local volumes in this directory; <data-dir>/volumes becomes a link to it
     #[arg(long, value_name = "DIR")]
+    #[setting(scope = EachNode, topic = Nodes, effect = Lasting)]
     volumes_dir: Option<Directory>,
 }
 

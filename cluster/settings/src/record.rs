@@ -17,6 +17,8 @@ use crate::agent::AgentSettings;
 use crate::api::etcd::EtcdOptions;
 #[cfg(feature = "node")]
 use crate::cluster::Settings;
+use crate::declaration::Effect;
+use crate::key;
 use crate::kinds::Kind;
 use crate::recorded::Recorded;
 use crate::role::{OfRole, Role};
@@ -52,7 +54,7 @@ impl Record {
         let directory = std::fs::read_link(format!("/proc/{pid}/cwd"))?;
         let given = Self::unresolved(&CommandLine::of_process(pid)?.0, &directory)?;
         ensure!(
-            given.values.get("config") != Some("-"),
+            given.values.get(key!("config")) != Some("-"),
             "it has read them from standard input; restart it"
         );
         Ok(crate::cluster_file::resolve(given.role, given.values, &directory)?
@@ -75,7 +77,7 @@ impl Record {
     }
 
     pub(crate) fn without_secrets(mut self) -> Self {
-        self.values.0.retain(|_, value| value.kind != Kind::Secret);
+        self.values.by_name.retain(|_, value| value.kind != Kind::Secret);
         self
     }
 
@@ -98,14 +100,14 @@ impl Record {
     /// The words after `coracle` that start the same cluster in `data_dir`, from any working directory.
     pub fn command_line(&self, data_dir: &Path) -> CommandLine {
         let mut values = self.values.clone();
-        values.take("data-dir");
-        let place = format!("--data-dir={}", data_dir.display());
+        values.take(key!("data-dir"));
+        let place = key!("data-dir").flag(data_dir.display());
         CommandLine([vec![self.role.name().to_owned()], values.words(), vec![place]].concat())
     }
 
     /// True if the objects end with the process.
     pub fn is_temporary(&self) -> bool {
-        self.values.has("memory") || self.values.has("ephemeral")
+        self.values.has(key!("memory")) || self.values.has(key!("ephemeral"))
     }
 
     /// `None` if the store is in the process.
@@ -114,28 +116,28 @@ impl Record {
     }
 
     pub fn encryption_config(&self) -> Option<&Path> {
-        self.values.get("encryption-provider-config").map(Path::new)
+        self.values.get(key!("encryption-provider-config")).map(Path::new)
     }
 
     pub fn node_name(&self) -> Option<&str> {
-        self.values.get("node-name")
+        self.values.get(key!("node-name"))
     }
 
     pub fn set_node_name(&mut self, name: &str) {
-        self.values.set("node-name", Kind::Plain, name);
+        self.values.set(key!("node-name"), Kind::Plain, name);
     }
 
     pub fn nodes(&self) -> usize {
-        self.values.get("nodes").and_then(|text| text.parse().ok()).unwrap_or(1)
+        self.values.get(key!("nodes")).and_then(|text| text.parse().ok()).unwrap_or(1)
     }
 
     pub fn cri_endpoint(&self) -> Option<&str> {
-        self.values.get("container-runtime-endpoint")
+        self.values.get(key!("container-runtime-endpoint"))
     }
 
     /// The version of Kubernetes, if one is chosen.
     pub fn version(&self) -> Option<kubernetes::Minor> {
-        self.values.get(crate::kubernetes_version::FLAG)?.parse().ok()
+        self.values.get(key!("kubernetes-version"))?.parse().ok()
     }
 
     /// The version that was chosen at the last start in a directory.
@@ -152,7 +154,7 @@ impl Record {
         let variable =
             std::env::var_os(local::choice::DATA_DIR_VARIABLE).filter(|path| !path.is_empty());
         data_dir::or_default(
-            self.values.get("data-dir").map(PathBuf::from).or(variable.map(PathBuf::from)),
+            self.values.get(key!("data-dir")).map(PathBuf::from).or(variable.map(PathBuf::from)),
         )
     }
 
@@ -169,7 +171,7 @@ impl Record {
                  --cluster NAME or --data-dir"
             ))),
             (None, former) if former != kubernetes::Minor::NEWEST => {
-                record.values.set(crate::kubernetes_version::FLAG, Kind::Plain, former);
+                record.values.set(key!("kubernetes-version"), Kind::Plain, former);
             }
             _ => {}
         }
@@ -180,14 +182,16 @@ impl Record {
     pub fn runtime(&self) -> RuntimeKind {
         match self
             .values
-            .get("runtime")
+            .get(key!("runtime"))
             .and_then(|text| text.parse().ok())
             .unwrap_or(RuntimeKind::Auto)
         {
             RuntimeKind::Auto if self.cri_endpoint().is_some() => RuntimeKind::Cri,
-            RuntimeKind::Auto if self.values.has("oci-runtime") => RuntimeKind::Containers,
-            RuntimeKind::Auto if self.values.has("isolated") => RuntimeKind::Containers,
-            RuntimeKind::Auto if self.values.has("isolated-if-new") => RuntimeKind::Containers,
+            RuntimeKind::Auto if self.values.has(key!("oci-runtime")) => RuntimeKind::Containers,
+            RuntimeKind::Auto if self.values.has(key!("isolated")) => RuntimeKind::Containers,
+            RuntimeKind::Auto if self.values.has(key!("isolated-if-new")) => {
+                RuntimeKind::Containers
+            }
             RuntimeKind::Auto if self.nodes() > 1 => RuntimeKind::Hollow,
             kind => kind,
         }
@@ -195,9 +199,7 @@ impl Record {
 
     /// The settings for a restored directory, which has its join behind it and keeps its data.
     pub fn for_restore(mut self) -> Self {
-        for name in ["server", "token-file", "replace", "memory", "ephemeral", "data-dir"] {
-            self.values.take(name);
-        }
+        self.values.retain(|key| key.effect() != Effect::OneStart && key != key!("data-dir"));
         self.without_secrets()
     }
 }

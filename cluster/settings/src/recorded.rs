@@ -11,7 +11,7 @@ use local::{files, reserve};
 use serde::{Deserialize, Serialize};
 
 use crate::kinds::Kind;
-use crate::{Record, Values};
+use crate::{Key, Record, Values, key};
 
 const FORMAT: u32 = 1;
 
@@ -52,8 +52,12 @@ impl Recorded {
         Self::parse(data_dir).map(Some)
     }
 
-    pub fn is_from_variable(&self, name: &str) -> bool {
-        self.variables.iter().flatten().any(|variable| variable == name)
+    pub fn secret_keys(&self) -> impl Iterator<Item = Key<'_>> {
+        self.secrets.iter().map(|name| Key::unchecked(name))
+    }
+
+    pub fn is_from_variable(&self, key: Key) -> bool {
+        self.variables.iter().flatten().any(|variable| variable == key.name())
     }
 
     pub(crate) fn parse(data_dir: &Path) -> anyhow::Result<Self> {
@@ -63,14 +67,14 @@ impl Recorded {
         )?;
         ensure!(file.format == FORMAT, "{} is of a later release; use that one", name.display());
         let File { pid, mut record, relative, variables, secrets, .. } = file;
-        let named_place = record.values.get("data-dir").map(PathBuf::from);
+        let named_place = record.values.get(key!("data-dir")).map(PathBuf::from);
         let place = named_place.or_else(|| data_dir::default_path().ok());
         let former_place = place.filter(|place| !files::is_same(place, data_dir));
         if let Some(former) = &former_place {
             let present = std::path::absolute(data_dir)?;
             let relative = relative.unwrap_or_else(|| record.values.relative_to(former));
             record.values.overlay(relative.anchored_in(&present));
-            record.values.set("data-dir", Kind::Directory, present.display());
+            record.values.set(key!("data-dir"), Kind::Directory, present.display());
         }
         Ok(Self { record, pid, variables, secrets, former_place })
     }
@@ -81,10 +85,10 @@ impl Record {
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         let record = self.with_environment();
         let secrets = record.values.entries().filter(|(_, kind, _)| *kind == Kind::Secret);
-        let secrets = secrets.map(|(name, ..)| name.to_owned()).collect();
+        let secrets = secrets.map(|(name, ..)| name.to_string()).collect();
         let record = record.without_secrets();
         // A restore writes into a staging directory.
-        let place = record.values.get("data-dir").map_or(path, Path::new);
+        let place = record.values.get(key!("data-dir")).map_or(path, Path::new);
         let file = File {
             format: FORMAT,
             pid: std::process::id(),
@@ -107,8 +111,8 @@ impl Record {
     /// Compares values, because the restart of an upgrade passes the variables' settings as flags too.
     fn names_from_environment(&self) -> Vec<String> {
         let environment = Values::default().left_to_environment(&self.role.command());
-        let is_used = |name: &&str| self.values.get(name) == environment.get(name);
-        environment.names().filter(is_used).map(str::to_owned).collect()
+        let is_used = |key: &Key| self.values.get(*key) == environment.get(*key);
+        environment.names().filter(is_used).map(|key| key.to_string()).collect()
     }
 }
 
@@ -137,7 +141,7 @@ mod tests {
             std::fs::rename(&old, &new)?;
             let mut file: File = files::read_json(&Entry::Settings.at(&new))?;
             let relative = file.relative.take().context("no relative paths")?;
-            assert_eq!(relative.get("token-auth-file"), Some("./tokens"));
+            assert_eq!(relative.get(key!("token-auth-file")), Some("./tokens"));
             if is_of_earlier_release {
                 std::fs::write(Entry::Settings.at(&new), serde_json::to_vec(&file)?)?;
             }

@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::path::Path;
 
-use clap::{ArgMatches, Args, Command, FromArgMatches};
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use local::exit::Usage;
 use serde::{Deserialize, Serialize};
 
@@ -17,10 +17,11 @@ use crate::cluster_file::{KubeletSources, k3s};
 use crate::logging::LogOptions;
 #[cfg(feature = "node")]
 use crate::server::ServerSettings;
+use crate::switches::SWITCHED_OFF;
 use crate::test_cluster::TestSettings;
 use crate::values::{Values, partial};
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "camelCase")]
 pub enum Role {
     #[default]
@@ -28,6 +29,7 @@ pub enum Role {
     Server,
     Agent,
     /// `run` and `test-cluster`.
+    #[value(name = "run")]
     Test,
 }
 
@@ -91,10 +93,12 @@ impl<T: OfRole> Given<T> {
 
 impl<T: OfRole> Args for Given<T> {
     fn augment_args(command: Command) -> Command {
-        let flags = command.get_arguments().map(clap::Arg::get_id);
+        let flags = command.get_arguments().map(Arg::get_id);
         let others =
             Vec::from_iter(flags.chain(command.get_groups().map(clap::ArgGroup::get_id)).cloned());
-        partial(T::ROLE.augment(command), &others)
+        let switched_off =
+            Arg::new(SWITCHED_OFF).long(SWITCHED_OFF).action(ArgAction::Append).hide(true);
+        partial(T::ROLE.augment(command), &others).arg(switched_off)
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -3,12 +3,14 @@
 use local::exit::Usage;
 use scheduler::configuration::Configuration;
 
+use crate::declaration::Declared;
 use crate::kinds::Input;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 pub struct SchedulerSettings {
     /// A KubeSchedulerConfiguration, with profiles, the weights of plugins and extenders
     #[arg(long, value_name = "FILE")]
+    #[setting(scope = EachNode, topic = ControlPlane)]
     scheduler_config: Option<Input>,
 }
 

@@ -5,18 +5,25 @@ use std::net::IpAddr;
 use local::exit::Usage;
 
 use crate::cluster::{Host, Settings};
+use crate::declaration::Declared;
 use crate::flags::{node_name, unicast};
 use crate::kinds::{Input, Secret};
 use crate::of_server::{BackupSchedule, KubeconfigOutput, VolumesPlace};
 use crate::token::TokenFlags;
-use crate::{OfRole, Record, Role};
+use crate::{Key, OfRole, Record, Role, key};
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Declared)]
+#[command(mut_args(for_server))]
 pub struct ServerSettings {
     #[command(flatten)]
     pub flags: ServerFlags,
     #[command(flatten)]
     pub up: Settings,
+}
+
+fn for_server(flag: clap::Arg) -> clap::Arg {
+    const CONFIG: &str = "The cluster's settings as a coracle.yaml, or in kind's or k3s's format, - for standard input; flags override it";
+    if Key::from_flag(&flag) == key!("config") { flag.help(CONFIG) } else { flag }
 }
 
 impl OfRole for ServerSettings {
@@ -34,21 +41,26 @@ impl ServerSettings {
     }
 }
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Declared)]
+#[setting(scope = EachNode)]
 pub struct ServerFlags {
     /// Any server of the cluster to join; without it, the first start creates a cluster
     #[arg(long, value_name = "URL", value_parser = server_url)]
+    #[setting(topic = Cluster, common(Server), effect = OneStart)]
     pub server: Option<String>,
     #[command(flatten)]
     pub token: TokenFlags,
     /// A further token with which only agents can join; put it into the file of --config
     #[arg(long, value_name = "TOKEN")]
+    #[setting(topic = Access)]
     pub agent_token: Option<Secret>,
     /// File with that token
     #[arg(long, value_name = "FILE", conflicts_with = "agent_token")]
+    #[setting(topic = Access)]
     pub agent_token_file: Option<Input>,
     /// Backend of the pod network between hosts, written to flannel's ConfigMap at each start
     #[arg(long, value_name = "vxlan|host-gw|wireguard-native", value_parser = backend)]
+    #[setting(topic = Network)]
     flannel_backend: Option<&'static str>,
     #[command(flatten)]
     kubeconfig: KubeconfigOutput,
@@ -58,12 +70,15 @@ pub struct ServerFlags {
     pub volumes: VolumesPlace,
     /// Remove this lost server before joining
     #[arg(long, value_name = "NAME", requires = "server", value_parser = node_name)]
+    #[setting(topic = Store, effect = OneStart)]
     pub replace: Option<String>,
     /// A free address of the servers' subnet, used as the API's virtual IP; the same on all
     #[arg(long, value_name = "IP", value_parser = unicast)]
+    #[setting(topic = Cluster, common(Server))]
     pub vip: Option<IpAddr>,
     /// Address of the `coracle witness` with which either of two servers can continue alone; the same on both
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "etcd_servers", value_parser = host_and_port)]
+    #[setting(topic = Cluster, common(Server))]
     pub witness: Option<String>,
 }
 

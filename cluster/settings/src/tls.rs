@@ -8,6 +8,8 @@ use certs::{
     ServerFiles, TlsVersion,
 };
 
+use crate::declaration::Declared;
+
 /// Protocols of gRPC and HTTP, in that order.
 pub const ALPN: [&str; 2] = ["h2", "http/1.1"];
 
@@ -40,7 +42,8 @@ pub fn optional_clients(client_ca: PathBuf, revoked: RevocationFile) -> ClientFi
     }
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Certificates)]
 pub struct TlsSettings {
     /// Cipher suites of TLS 1.2 that the API and the kubelet of this process accept [default: all safe ones]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = cipher_suite)]

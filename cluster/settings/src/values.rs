@@ -1,6 +1,7 @@
 //! Settings by name, in the one form that all their spellings lead to: full names, single items and absolute paths.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::Path;
 
 use clap::builder::Resettable;
@@ -9,13 +10,25 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command};
 use serde::{Deserialize, Serialize};
 
+use crate::flags::{canonical, find};
 use crate::kinds::Kind;
+use crate::switches::{self, SWITCHED_OFF, is_switch};
+use crate::{Key, keys};
 
 /// Lists whose items are a word each, which is all that an earlier release takes after a rollback.
-const REPEATED: [&str; 2] = ["node-label", "node-taint"];
+const REPEATED: [Key; 2] = keys!["node-label", "node-taint"];
 
+/// The settings that some sources have given, by [`Key`].
+///
+/// A switch is on, open or off. One that is off counts as absent, but sources of lower precedence cannot turn it on.
+/// That matters only until all sources are read, so it is not recorded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-pub struct Values(pub(crate) BTreeMap<String, Value>);
+#[serde(transparent)]
+pub struct Values {
+    pub(crate) by_name: BTreeMap<String, Value>,
+    #[serde(skip)]
+    off: Vec<String>,
+}
 
 #[derive(Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -52,7 +65,12 @@ impl Values {
             }
         });
         let unchecked = unchecked.no_binary_name(true).args_override_self(true);
-        Self::of_matches(command, &unchecked.try_get_matches_from(words)?, directory)
+        let words: Vec<OsString> = words.iter().map(OsString::from).collect();
+        let normalized = switches::normalize(command, &words);
+        let matches = unchecked.try_get_matches_from(normalized.words)?;
+        let mut values = Self::of_matches(command, &matches, directory)?;
+        values.off = normalized.off;
+        Ok(values)
     }
 
     pub(crate) fn of_matches(
@@ -73,17 +91,28 @@ impl Values {
                 values.add(flag, item.to_str().ok_or_else(refusal)?, directory);
             }
         }
+        for name in
+            matches.try_get_many::<String>(SWITCHED_OFF).ok().flatten().into_iter().flatten()
+        {
+            if find(command, name).is_some_and(is_switch) {
+                values.switch_off(Key::unchecked(name));
+            }
+        }
         Ok(values)
     }
 
     /// Adds to the items of a flag. A switch ignores `text`.
     pub(crate) fn add(&mut self, flag: &Arg, text: &str, directory: &Path) {
-        let (name, kind) = (flag.get_long().unwrap_or_default(), Kind::of(flag));
-        let is_list = flag.get_value_delimiter().is_some() && !REPEATED.contains(&name);
-        let value =
-            self.0.entry(name.to_owned()).or_insert(Value { kind, items: Vec::new(), is_list });
+        let key = Key::from_flag(flag);
+        let kind = Kind::of(flag);
+        let is_list = flag.get_value_delimiter().is_some() && !REPEATED.contains(&key);
+        let value = self.by_name.entry(key.to_string()).or_insert(Value {
+            kind,
+            items: Vec::new(),
+            is_list,
+        });
         if flag.get_action().takes_values() {
-            let items = text.split(|sign| Some(sign) == flag.get_value_delimiter());
+            let items = canonical(key, text).split(|sign| Some(sign) == flag.get_value_delimiter());
             value.items.extend(items.map(|item| kind.anchor(item, directory)));
         }
     }
@@ -91,9 +120,7 @@ impl Values {
     /// The values of this process's variables for the flags of `command` that are still open.
     pub fn left_to_environment(&self, command: &Command) -> Self {
         let mut values = Self::default();
-        for flag in
-            command.get_arguments().filter(|flag| !self.has(flag.get_long().unwrap_or_default()))
-        {
+        for flag in command.get_arguments().filter(|flag| !self.is_decided(Key::from_flag(flag))) {
             let text = flag.get_env().and_then(|variable| std::env::var(variable).ok());
             if let Some(text) = text.filter(|text| !text.is_empty()) {
                 values.add(flag, &text, Path::new("."));
@@ -102,59 +129,113 @@ impl Values {
         values
     }
 
-    pub fn has(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+    /// True if the setting has a value, or is a switch that is on.
+    pub fn has(&self, key: Key) -> bool {
+        self.by_name.contains_key(key.name())
     }
 
-    pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str)
+    /// True if the setting is a switch that was set to false.
+    pub fn is_off(&self, key: Key) -> bool {
+        self.off.iter().any(|name| name == key.name())
+    }
+
+    pub(crate) fn is_decided(&self, key: Key) -> bool {
+        self.has(key) || self.is_off(key)
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = Key<'_>> {
+        self.by_name.keys().map(|name| Key::unchecked(name))
+    }
+
+    pub fn switched_off(&self) -> impl Iterator<Item = Key<'_>> {
+        self.off.iter().map(|name| Key::unchecked(name))
+    }
+
+    pub(crate) fn without_switched_off(self) -> Self {
+        Self { off: Vec::new(), ..self }
     }
 
     /// Each setting with its kind and its items.
-    pub fn entries(&self) -> impl Iterator<Item = (&str, Kind, &[String])> {
-        self.0.iter().map(|(name, value)| (name.as_str(), value.kind, &value.items[..]))
+    pub fn entries(&self) -> impl Iterator<Item = (Key<'_>, Kind, &[String])> {
+        self.by_name
+            .iter()
+            .map(|(name, value)| (Key::unchecked(name), value.kind, &value.items[..]))
     }
 
-    pub fn retain(&mut self, is_kept: impl Fn(&str) -> bool) {
-        self.0.retain(|name, _| is_kept(name));
+    pub fn retain(&mut self, is_kept: impl Fn(Key) -> bool) {
+        self.retain_keys(&is_kept);
     }
 
-    pub fn switch_on(&mut self, name: &str) {
-        self.0.insert(name.to_owned(), Value { kind: Kind::Plain, items: vec![], is_list: false });
+    fn retain_keys(&mut self, is_kept: &dyn Fn(Key) -> bool) {
+        self.by_name.retain(|name, _| is_kept(Key::unchecked(name)));
+        self.off.retain(|name| is_kept(Key::unchecked(name)));
     }
 
-    pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name)?.items.first().map(String::as_str)
+    pub fn switch_on(&mut self, key: Key) {
+        self.insert(key.to_string(), Value { kind: Kind::Plain, items: vec![], is_list: false });
+    }
+
+    pub(crate) fn switch_off(&mut self, key: Key) {
+        self.retain(|other| other != key);
+        self.off.push(key.to_string());
+    }
+
+    pub fn get(&self, key: Key) -> Option<&str> {
+        self.by_name.get(key.name())?.items.first().map(String::as_str)
     }
 
     /// Removes a setting, and returns its items.
-    pub fn take(&mut self, name: &str) -> Option<Vec<String>> {
-        self.0.remove(name).map(|value| value.items)
+    pub fn take(&mut self, key: Key) -> Option<Vec<String>> {
+        self.by_name.remove(key.name()).map(|value| value.items)
     }
 
-    pub fn set(&mut self, name: &str, kind: Kind, item: impl ToString) {
-        self.0
-            .insert(name.to_owned(), Value { kind, items: vec![item.to_string()], is_list: false });
+    pub fn set(&mut self, key: Key, kind: Kind, item: impl ToString) {
+        self.insert(key.to_string(), Value { kind, items: vec![item.to_string()], is_list: false });
+    }
+
+    fn insert(&mut self, name: String, value: Value) {
+        self.off.retain(|other| *other != name);
+        self.by_name.insert(name, value);
     }
 
     /// Each setting of `other` replaces that of its name.
     pub fn overlay(&mut self, other: Self) {
-        self.0.extend(other.0);
+        other.switched_off().for_each(|key| self.switch_off(key));
+        for (name, value) in other.by_name {
+            self.insert(name, value);
+        }
     }
 
     /// The items of `other` follow those of their name.
     pub(crate) fn append(&mut self, other: Self) {
-        for (name, value) in other.0 {
-            self.0
-                .entry(name)
-                .and_modify(|own| own.items.extend_from_slice(&value.items))
-                .or_insert(value);
+        other.switched_off().for_each(|key| self.switch_off(key));
+        for (name, value) in other.by_name {
+            match self.by_name.get_mut(&name) {
+                Some(own) => own.items.extend(value.items),
+                None => self.insert(name, value),
+            }
         }
+    }
+
+    /// A copy that can be shown, with a placeholder for the value of each secret.
+    pub fn redacted(&self) -> Self {
+        let mut shown = self.clone();
+        for value in shown.by_name.values_mut().filter(|value| value.kind == Kind::Secret) {
+            value.items = vec!["(withheld)".to_owned()];
+        }
+        shown
+    }
+
+    /// As [`Self::words`], with the switches that are off, for a process that reads files of settings too.
+    pub fn overriding_words(&self) -> Vec<String> {
+        let mut words = self.words();
+        words.extend(self.switched_off().map(|key| format!("--{key}=false")));
+        words
     }
 
     /// The flags that give another process these settings, one word each.
     pub fn words(&self) -> Vec<String> {
-        let words = self.0.iter().flat_map(|(name, value)| match &value.items[..] {
+        let words = self.by_name.iter().flat_map(|(name, value)| match &value.items[..] {
             [] => vec![format!("--{name}")],
             items if value.is_list => vec![format!("--{name}={}", items.join(","))],
             items => items.iter().map(|item| format!("--{name}={item}")).collect(),
@@ -164,10 +245,14 @@ impl Values {
 
     /// The struct of one part, from those settings that it declares.
     pub fn part<T: Args>(&self) -> Result<T, clap::Error> {
-        let command = T::augment_args(Command::new("coracle").no_binary_name(true));
+        T::from_arg_matches(&self.matches_of_part(T::augment_args)?)
+    }
+
+    fn matches_of_part(&self, augment: fn(Command) -> Command) -> Result<ArgMatches, clap::Error> {
+        let command = augment(Command::new("coracle").no_binary_name(true));
         let mut own = self.clone();
-        own.0.retain(|name, _| command.get_arguments().any(|flag| flag.get_long() == Some(name)));
-        T::from_arg_matches(&own.matches(command)?)
+        own.retain(|key| command.get_arguments().any(|flag| Key::from_flag(flag) == key));
+        own.matches(command)
     }
 
     /// An error about a missing flag also names those that need it, which may come from a file or an earlier day.
@@ -182,8 +267,12 @@ impl Values {
             if lacks_any(Self::default()) {
                 return error;
             }
-            let alone = |name: &String| Self([(name.clone(), self.0[name].clone())].into());
-            let needy = self.0.keys().filter(|name| lacks_any(alone(name)));
+            let alone = |key: Key| {
+                let mut values = self.clone();
+                values.retain(|other| other == key);
+                values
+            };
+            let needy = self.names().filter(|key| lacks_any(alone(*key)));
             let needy = Vec::from_iter(needy.map(|name| format!("--{name}"))).join(", ");
             if needy.is_empty() {
                 return error;

@@ -4,6 +4,7 @@ use apiserver::admission::{Plugins, Settings};
 use local::exit::Usage;
 
 use super::contradiction;
+use crate::declaration::Declared;
 use crate::kinds::Input;
 
 const EVENT_LIMIT: &str = "EventRateLimit";
@@ -12,7 +13,8 @@ const HARDENING: [&str; 2] = ["DenyServiceExternalIPs", EVENT_LIMIT];
 /// Plug-ins without which `--hardened` is refused.
 const ESSENTIAL: [&str; 3] = ["NamespaceLifecycle", "NodeRestriction", "ServiceAccount"];
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, Declared)]
+#[setting(scope = EachNode, topic = Admission)]
 pub struct AdmissionPlugins {
     /// Admission plugins to run besides the default ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]

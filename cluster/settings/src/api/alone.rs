@@ -13,20 +13,24 @@ use super::access::FrontProxyOptions;
 use super::etcd::EtcdOptions;
 use super::features::FeatureOptions;
 use super::insecure_port::InsecurePort;
+use crate::declaration::Declared;
 use crate::logging::LogOptions;
 use crate::tls::pair;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 // As with Go's flags, the last value counts.
 #[command(args_override_self = true)]
+#[setting(scope = EachNode)]
 pub struct Options {
     #[command(flatten)]
     pub etcd: EtcdOptions,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
+    #[setting(topic = Listeners, common(ApiServer))]
     pub bind_address: IpAddr,
     /// Port to listen on, 0 for a free one
     #[arg(long, value_name = "P", default_value_t = 6443)]
+    #[setting(topic = Listeners, common(ApiServer))]
     pub secure_port: u16,
     #[command(flatten)]
     pub insecure: InsecurePort,
@@ -35,44 +39,57 @@ pub struct Options {
     /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
     /// default route]
     #[arg(long, value_name = "IP")]
+    #[setting(topic = Listeners, common(ApiServer))]
     pub advertise_address: Option<IpAddr>,
     /// Serving certificate [default: a self-signed one in --cert-dir]
     #[arg(long, value_name = "FILE", requires = "tls_private_key_file")]
+    #[setting(topic = Certificates)]
     pub tls_cert_file: Option<PathBuf>,
     /// Key of --tls-cert-file
     #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
+    #[setting(topic = Certificates)]
     pub tls_private_key_file: Option<PathBuf>,
     #[command(flatten)]
     pub tls: crate::tls::TlsSettings,
     /// Directory of the self-signed certificate
     #[arg(long, value_name = "DIR", default_value = "/var/run/kubernetes")]
+    #[setting(topic = Certificates, common(ApiServer))]
     pub cert_dir: PathBuf,
     /// CA certificates that verify client certificates; without them only tokens are known
     #[arg(long, value_name = "FILE")]
+    #[setting(topic = Certificates)]
     pub client_ca_file: Option<PathBuf>,
     /// Key that signs service-account tokens [default: one that ends with the process]
     #[arg(long, value_name = "FILE")]
+    #[setting(topic = Access)]
     pub service_account_signing_key_file: Option<PathBuf>,
     /// Additional keys with which service-account tokens are verified; may be repeated
     #[arg(long, value_name = "FILE", requires = "service_account_signing_key_file")]
+    #[setting(topic = Access)]
     pub service_account_key_file: Vec<PathBuf>,
     /// Range of Service addresses; for dual stack one of each family, the default family first
     #[arg(long, value_name = "CIDR[,CIDR]", default_value = "10.0.0.0/24")]
+    #[setting(topic = Network, common(ApiServer))]
     pub service_cluster_ip_range: ServiceRanges,
     /// Client certificate for kubelets; without it logs cannot be read
     #[arg(long, value_name = "FILE", requires = "kubelet_client_key")]
+    #[setting(topic = Certificates)]
     pub kubelet_client_certificate: Option<PathBuf>,
     /// Key of --kubelet-client-certificate
     #[arg(long, value_name = "FILE", requires = "kubelet_client_certificate")]
+    #[setting(topic = Certificates)]
     pub kubelet_client_key: Option<PathBuf>,
     /// Client certificate for aggregated APIs, which trust the user in its requests' headers
     #[arg(long, value_name = "FILE", requires = "proxy_client_key_file")]
+    #[setting(topic = Certificates)]
     pub proxy_client_cert_file: Option<PathBuf>,
     /// Key of --proxy-client-cert-file
     #[arg(long, value_name = "FILE", requires = "proxy_client_cert_file")]
+    #[setting(topic = Certificates)]
     pub proxy_client_key_file: Option<PathBuf>,
     /// CA certificates that verify kubelets [default: any certificate is accepted]
     #[arg(long, value_name = "FILE")]
+    #[setting(topic = Certificates)]
     pub kubelet_certificate_authority: Option<PathBuf>,
     #[command(flatten)]
     pub api: super::ApiSettings,

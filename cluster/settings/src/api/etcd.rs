@@ -8,6 +8,7 @@ use certs::{Authorities, ClientConfigFiles, Protocol, Trust};
 use store::remote::ConnectError;
 use store::{ClientTls, Prefixed, Remote, Store};
 
+use crate::declaration::Declared;
 use crate::kinds::{Input, owned};
 
 /// Prefix under which the API server keeps its keys.
@@ -17,10 +18,12 @@ const REGISTRY: &str = "/registry";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Store)]
 pub struct EtcdOptions {
     /// URLs of an etcd cluster to use as the store, separated by commas
     #[arg(long, value_name = "URLS", value_delimiter = ',', value_parser = endpoint)]
+    #[setting(common(ApiServer))]
     pub etcd_servers: Vec<String>,
     /// CA certificates that verify the etcd servers [default: the system's]
     #[arg(long, value_name = "FILE", requires = "etcd_servers")]

@@ -3,9 +3,11 @@
 use findings::{Findings, Ignored};
 use local::exit::Usage;
 
+use crate::declaration::Declared;
 use crate::flags::name_and_value;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = ControlPlane)]
 pub struct FeatureOptions {
     /// Feature gates, each with its default of this Kubernetes version; any other value is refused
     #[arg(long, value_name = "GATE=BOOL,…")]

@@ -5,12 +5,14 @@ use std::time::Duration;
 use apiserver::JournalSettings;
 use objects::quantity::Quantity;
 
+use crate::declaration::Declared;
 use crate::flags::age;
 
 /// Less would not hold the former value of one large object.
 const LEAST_BYTES: u64 = 2 << 20;
 
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, Declared)]
+#[setting(scope = EachNode, topic = Store)]
 pub struct History {
     /// Record changes for `coracle history` and `coracle undo` [default: true with the built-in store on disk]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]

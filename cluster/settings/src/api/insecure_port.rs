@@ -5,13 +5,16 @@ use std::net::{Ipv4Addr, SocketAddr};
 use anyhow::Context;
 use tokio::net::TcpListener;
 
-#[derive(Clone, Copy, Debug, Default, clap::Args)]
+use crate::declaration::Declared;
+
+#[derive(Clone, Copy, Debug, Default, Declared)]
 pub struct InsecurePort {
     /// Port for plain HTTP on 127.0.0.1, 0 for none: whoever connects to it is an administrator
     ///
     /// Every user and program of this host can do everything in the cluster through it. Only for tests and
     /// for clients without TLS.
     #[arg(long, value_name = "P", default_value_t = 0)]
+    #[setting(scope = EachNode, topic = Listeners)]
     pub insecure_port: u16,
 }
 

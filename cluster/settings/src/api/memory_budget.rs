@@ -2,11 +2,14 @@
 
 use base::memory::Budget;
 
-#[derive(Clone, Copy, Debug, clap::Args)]
+use crate::declaration::Declared;
+
+#[derive(Clone, Copy, Debug, Declared)]
 pub struct MemoryBudget {
     /// Memory for caches of stored data, such as 32MiB; it does not limit the process [default: an
     /// eighth of the cgroup's limit or of the host's memory, from 8MiB to 48MiB]
     #[arg(long, value_name = "SIZE", env = "CORACLE_MEMORY_BUDGET")]
+    #[setting(scope = EachNode, topic = Store, value_type = IntegerOrText)]
     memory_budget: Option<Budget>,
 }
 

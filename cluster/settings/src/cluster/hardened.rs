@@ -4,23 +4,28 @@ use std::path::Path;
 
 use super::options::Settings;
 use crate::api::contradiction;
+use crate::declaration::Declared;
 use crate::node::preset;
 
 /// Finished pods that are kept; upstream keeps 12,500.
 const FINISHED_PODS: usize = 1000;
 
 /// Upstream's flags, which are accepted with the value that holds anyway.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, value_type = Boolean)]
 pub struct Settled {
     /// Accepted for compatibility: profiling is not supported
     #[arg(long, value_name = "BOOL", hide_short_help = true, value_parser = ["false"])]
+    #[setting(topic = Listeners)]
     pub profiling: Option<String>,
     /// Accepted for compatibility: token lifetimes are never extended
     #[arg(long, value_name = "BOOL", hide_short_help = true, value_parser = ["false"])]
+    #[setting(topic = Access)]
     pub service_account_extend_token_expiration: Option<String>,
     /// Accepted for compatibility: deleting a service account always invalidates its tokens
     #[arg(long, value_name = "BOOL", hide_short_help = true, value_parser = ["true"])]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
+    #[setting(topic = Access)]
     pub service_account_lookup: Option<String>,
 }
 

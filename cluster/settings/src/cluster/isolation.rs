@@ -4,17 +4,17 @@ use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
 use super::Settings;
+use crate::declaration::Declared;
 
-/// The names of the flags below.
-pub const FLAGS: [&str; 4] = ["isolated", "isolated-if-new", "control-planes", "node-prefix"];
-
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = Machine, topic = Nodes, effect = Lasting)]
 pub struct IsolationOptions {
     /// Give each node its own network, host name and files, as kind does
     ///
     /// Only the API, the Ingress, --publish and --mount lead out, and --bind-address defaults to 127.0.0.1. The
     /// cluster's first start decides this for good.
     #[arg(long)]
+    #[setting(common(Up))]
     pub isolated: bool,
     /// As --isolated, unless the cluster has run without it
     #[arg(long, hide = true)]

@@ -11,6 +11,8 @@ use anyhow::{Context, bail};
 use apiserver::{ApiServer, ServiceRanges};
 use ipnet::{IpAdd, IpNet, Ipv4Net};
 
+use crate::declaration::Declared;
+
 const FILE: &str = "service-ranges";
 pub const FLAG: &str = "--service-cluster-ip-range";
 
@@ -20,11 +22,12 @@ const MAX_PREFIX_LEN: u8 = 27;
 /// Number of the address of the Service `kube-dns`, as with kubeadm.
 const DNS_OFFSET: u32 = 10;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 pub struct RangeOption {
     /// Addresses of Services: an IPv4 range, and for dual stack an IPv6 one, which can be added later
     /// [default: as at the last start, or 10.96.0.0/12 unless this host routes a part of it]
     #[arg(long, alias = "service-cidr", value_name = "CIDR[,CIDR]", value_parser = parse)]
+    #[setting(scope = EachNode, topic = Network, effect = Lasting)]
     pub service_cluster_ip_range: Option<ServiceRanges>,
     #[arg(skip)]
     pub(super) kept: Option<ServiceRanges>,

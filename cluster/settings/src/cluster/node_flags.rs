@@ -8,16 +8,20 @@ use local::exit::Usage;
 use network::Protocol;
 
 use super::node_marks::{at_node, check_numbers};
+use crate::declaration::Declared;
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, Declared)]
+#[setting(scope = Machine)]
 pub struct NodeFlags {
     /// Forward a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
     /// repeated
     #[arg(long, value_name = "[IP:]HOSTPORT:NODEPORT[/udp][@NODE]", value_parser = published_port)]
+    #[setting(topic = Network, common(Up))]
     pub publish: Vec<PublishedPort>,
     /// Map hostPath volumes below NODEPATH to HOSTPATH, on all nodes or on NODE; may be repeated
     #[arg(long, value_name = "HOSTPATH:NODEPATH[:ro][@NODE]", value_parser = node_mount)]
     #[arg(value_hint = clap::ValueHint::AnyPath)]
+    #[setting(topic = Nodes)]
     pub mount: Vec<NodeMount>,
 }
 

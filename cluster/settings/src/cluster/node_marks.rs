@@ -4,19 +4,29 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use local::exit::Usage;
 use local::nodes::label;
 use serde_json::{Value, json};
 
-#[derive(Clone, Debug, clap::Args)]
+use crate::Key;
+use crate::declaration::Declared;
+
+/// The agent's name for the kubelet's `--register-with-taints`. A server takes it as an alias.
+pub const NODE_TAINTS: Key = Key::unchecked("node-taints");
+
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = Machine, topic = Nodes)]
 pub struct NodeMarks {
     /// Label for all nodes, or for the one with the number NODE, counted from 1; may be repeated
     #[arg(long, value_name = "KEY=VALUE[@NODE]", value_parser = node_label)]
     #[arg(visible_alias = "node-labels", value_delimiter = ',')]
+    #[setting(common(Server))]
     pub node_label: Vec<NodeLabel>,
     /// Taint with which all nodes register, or the one with the number NODE; may be repeated
     #[arg(long, value_name = "KEY=VALUE:EFFECT[@NODE]", value_parser = node_taint)]
     #[arg(visible_alias = "node-taints", alias = "register-with-taints", value_delimiter = ',')]
+    #[setting(common(Server))]
     pub node_taint: Vec<(Value, Option<u32>)>,
 }
 
@@ -43,7 +53,7 @@ impl NodeMarks {
     /// The labels of the node with this number. The later of two flags wins.
     pub fn labels(&self, number: u32) -> BTreeMap<String, String> {
         let own = self.node_label.iter().filter(|one| one.node.is_none_or(|node| node == number));
-        own.map(|label| (label.key.clone(), label.value.clone())).collect()
+        own.map(|label| (label.key.clone(), label.value.clone())).collect_map()
     }
 }
 

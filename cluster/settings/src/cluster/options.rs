@@ -13,6 +13,7 @@ use local::nodes::MAX_NODES;
 use crate::api::ApiSettings;
 use crate::api::etcd::EtcdOptions;
 use crate::api::insecure_port::InsecurePort;
+use crate::declaration::Declared;
 use crate::flags::duration;
 use crate::kinds::Directory;
 use crate::node::network::AssignedRanges;
@@ -26,23 +27,29 @@ const LONGEST_LIFETIME: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 /// the old one's certificates have expired.
 const LIFETIME_RATIO: u32 = 6;
 
-// A doc comment here would become the help of the commands.
-#[derive(Clone, Debug, clap::Args)]
+/// The settings of `coracle up`, which a server has too.
+#[derive(Clone, Debug, Declared)]
 pub struct Settings {
     /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    #[setting(scope = Machine, topic = Cluster, common(Up, Server), effect = Lasting)]
     pub data_dir: Option<Directory>,
-    /// Number of nodes. With more than one, pods are simulated unless you give --runtime containers
+    /// Number of nodes. With more than one, pods are simulated unless you give --isolated or --runtime containers
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
+    #[setting(scope = Machine, topic = Nodes, common(Up))]
     pub nodes: u32,
-    /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
+    /// Container runtime; `hollow`, or `simulated`, reports pods as running without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
+    #[arg(value_parser = crate::flags::runtime)]
+    #[setting(scope = EachNode, topic = Runtime, common(Up, Server))]
     pub runtime: RuntimeKind,
     /// Name of this host's node [default: that of the first start, or this host's]
     #[arg(long, alias = "hostname-override", value_name = "NAME", value_parser = crate::flags::node_name)]
+    #[setting(scope = EachNode, topic = Nodes, common(Server), effect = Lasting)]
     pub node_name: Option<String>,
     /// Address at which other hosts reach this one [default: --bind-address, or that of the default route]
     #[arg(long, visible_alias = "node-ip", value_name = "IP", value_parser = crate::flags::unicast)]
+    #[setting(scope = EachNode, topic = Listeners, common(Server))]
     pub advertise_address: Option<IpAddr>,
     #[command(flatten)]
     pub isolation: super::isolation::IsolationOptions,
@@ -54,28 +61,36 @@ pub struct Settings {
     pub network: crate::node::network::NetworkOptions,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
+    #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
     pub bind_address: IpAddr,
     /// Port of the Kubernetes API, 0 for a free one [default: 6443, or a free one if it is in use]
     #[arg(long, value_name = "P")]
+    #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
     pub secure_port: Option<u16>,
     /// Port of the etcd API, 0 for a free one [default: 2379, or a free one if it is in use]
     #[arg(long, value_name = "P")]
+    #[setting(scope = Machine, topic = Listeners, common(Up))]
     pub client_port: Option<u16>,
     /// Port for other members of the store, 0 for a free one [default: 2380, or a free one if it is
     /// in use]
     #[arg(long, value_name = "P")]
+    #[setting(scope = Machine, topic = Listeners, common(Up))]
     pub peer_port: Option<u16>,
     /// Additional names and addresses in the API's certificate, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::flags::alternative_name)]
+    #[setting(scope = EachNode, topic = Certificates, common(Server))]
     pub tls_san: Vec<String>,
     /// Address of the controller manager's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_controller_manager")]
+    #[setting(scope = EachNode, topic = ControlPlane)]
     pub controller_manager_bind_address: Option<IpAddr>,
     /// Address of the scheduler's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_scheduler")]
+    #[setting(scope = EachNode, topic = ControlPlane)]
     pub scheduler_bind_address: Option<IpAddr>,
     /// Do not listen for etcd clients or peers
     #[arg(long)]
+    #[setting(scope = EachNode, topic = Store, common(Up))]
     pub no_etcd_listener: bool,
     #[command(flatten)]
     pub etcd: EtcdOptions,
@@ -83,6 +98,7 @@ pub struct Settings {
     pub parts: super::parts::PartOptions,
     /// Add the StorageClass `local-path`, as the default if there is none, and serve all classes of k3s's provisioner
     #[arg(long, conflicts_with = "no_local_volumes")]
+    #[setting(scope = EachNode, topic = Nodes)]
     pub local_path_class: bool,
     #[command(flatten)]
     pub preload: super::preload::PreloadOptions,
@@ -107,27 +123,34 @@ pub struct Settings {
     ///
     /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
     #[arg(long, value_name = "ALGORITHM", default_value = "ECDSA-P256", value_parser = certs::cluster::key_algorithm)]
+    #[setting(scope = EachNode, topic = Certificates)]
     pub key_algorithm: KeyAlgorithm,
     /// Lifetime of the cluster's own certificates; they are renewed after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
+    #[setting(scope = EachNode, topic = Certificates)]
     pub cert_lifetime: Duration,
     /// Lifetime of the cluster's certificate authorities; they are replaced after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = duration)]
+    #[setting(scope = EachNode, topic = Certificates)]
     pub ca_lifetime: Duration,
     /// Use a temporary data directory that is removed at exit
     #[arg(long, conflicts_with_all = ["data_dir", "memory"])]
+    #[setting(scope = Machine, topic = Store, common(Up), effect = OneStart)]
     pub ephemeral: bool,
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
+    #[setting(scope = EachNode, topic = Store, common(Up), effect = OneStart)]
     pub memory: bool,
     /// Bytes that the store may use before the cluster is read-only, such as 8GiB, or -1 for no quota;
     /// give all servers the same [default: 2GiB]
     #[arg(long, value_name = "BYTES", allow_negative_numbers = true, value_parser = quota)]
+    #[setting(scope = EachNode, topic = Store)]
     pub quota_backend_bytes: Option<i64>,
     #[command(flatten)]
     pub api: ApiSettings,
     /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
     #[arg(long, conflicts_with = "encryption_provider_config")]
+    #[setting(scope = EachNode, topic = Admission)]
     pub encrypt_secrets: bool,
     #[arg(skip)]
     pub host: Host,

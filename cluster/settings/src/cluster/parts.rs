@@ -5,23 +5,28 @@ use scheduler::configuration::Configuration;
 
 use super::node_marks::NodeMarks;
 use crate::controllers::ControllerSettings;
+use crate::declaration::Declared;
 use crate::kubelet::common::CommonOptions;
 use crate::scheduler::SchedulerSettings;
 
 /// Controllers without which the cluster never becomes ready.
 const NEEDED_CONTROLLERS: [&str; 2] = ["serviceaccount", "node-lifecycle"];
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode)]
 pub struct PartOptions {
     /// Run no controllers, so that a separate controller manager can; `ready` then means the API alone
     #[arg(long, conflicts_with_all = ["controllers", "node_monitor_grace_period",
         "horizontal_pod_autoscaler_sync_period", "terminated_pod_gc_threshold"])]
+    #[setting(topic = ControlPlane)]
     pub no_controller_manager: bool,
     /// Run no scheduler, so that a separate one can
     #[arg(long, conflicts_with = "scheduler_config")]
+    #[setting(topic = ControlPlane)]
     pub no_scheduler: bool,
     /// Do not provision volumes in the data directory, nor create the StorageClass `standard`
     #[arg(long)]
+    #[setting(topic = Nodes)]
     pub no_local_volumes: bool,
     #[command(flatten)]
     pub controllers: ControllerSettings,

@@ -6,9 +6,11 @@ use container_runtime::image::Reference;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
+use crate::declaration::Declared;
 use crate::kinds::{OptionalInput, is_archive};
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = Machine)]
 pub struct PreloadOptions {
     #[command(flatten)]
     pub manifests: crate::manifests::Manifests,
@@ -16,15 +18,19 @@ pub struct PreloadOptions {
     ///
     /// As k3s's folder of manifests: it may be missing, and a fault in it never fails a start.
     #[arg(long = "manifests", value_name = "DIR")]
+    #[setting(topic = Nodes)]
     pub folder: Option<OptionalInput>,
     /// Install the charts of HelmChart objects, as k3s does [default: once a manifest has such an object]
     #[arg(long)]
+    #[setting(topic = Nodes)]
     pub helm_charts: bool,
     /// Leave HelmChart objects alone, also those of manifests
     #[arg(long, conflicts_with = "helm_charts")]
+    #[setting(topic = Nodes)]
     pub no_helm_charts: bool,
     /// Load an image archive, or an image of Docker or Podman, on all nodes at each start; may be repeated
     #[arg(long, value_name = "ARCHIVE|NAME", value_parser = image)]
+    #[setting(topic = Images, common(Up), adds_to_file)]
     pub image: Vec<Image>,
 }
 

@@ -1,12 +1,16 @@
 //! The flags of the built-in registry.
 
-#[derive(Clone, Copy, Debug, clap::Args)]
+use crate::declaration::Declared;
+
+#[derive(Clone, Copy, Debug, Declared)]
+#[setting(scope = Machine, topic = Images)]
 pub struct LocalRegistryOptions {
     /// Serve an image registry on localhost, from which all nodes pull
     ///
     /// Push to it with `docker push localhost:5001/NAME`; Tilt and other tools find it by the ConfigMap
     /// kube-public/local-registry-hosting. It has no authentication: every user of this host can read and replace its images.
     #[arg(long)]
+    #[setting(common(Up))]
     pub registry: bool,
     /// Port of the built-in registry, 0 for a free one [default: that of the last start, else 5001, or a free one if it is
     /// in use]

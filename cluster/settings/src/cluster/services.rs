@@ -4,40 +4,51 @@ use std::num::NonZeroU16;
 
 use proxy::load_balancer;
 
+use crate::declaration::Declared;
 use crate::kinds::Input;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 #[command(group = clap::ArgGroup::new("edge").multiple(true))]
+#[setting(topic = Network)]
 pub struct ServiceOptions {
     /// Leave Services to another proxy, such as an upstream kube-proxy
     #[arg(long)]
+    #[setting(scope = EachNode)]
     pub no_proxy: bool,
     #[command(flatten)]
     pub proxy: crate::node::proxy_arguments::ProxyArguments,
     /// Free addresses of this host's network for LoadBalancer Services: CIDRs or FIRST-LAST, IPv4 or IPv6,
     /// separated by commas
     #[arg(long, value_name = "RANGES")]
+    #[setting(scope = EachNode)]
     pub load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve LoadBalancer Services at the nodes' own addresses, as k3s does
     #[arg(long, conflicts_with = "load_balancer_pool")]
+    #[setting(scope = EachNode)]
     pub load_balancer_on_nodes: bool,
     /// Serve Ingress objects
     #[arg(long, group = "edge")]
+    #[setting(scope = FirstNode, common(Up, Server))]
     pub ingress: bool,
     /// Serve Gateway API, and install its definitions unless the cluster has them
     #[arg(long, group = "edge")]
+    #[setting(scope = FirstNode, common(Up, Server))]
     pub gateway: bool,
     /// Manifest with the definitions of Gateway API [default: those of its release 1.6.3, which are downloaded]
     #[arg(long, value_name = "FILE", requires = "gateway")]
+    #[setting(scope = Machine)]
     pub gateway_definitions: Option<Input>,
     /// Further port of this host for the listeners of Gateways, beside 80 and 443; may be repeated
     #[arg(long, value_name = "P", requires = "gateway")]
+    #[setting(scope = Machine)]
     pub gateway_port: Vec<NonZeroU16>,
     /// Port of Ingresses and Gateways for HTTP [default: 80; if `up` cannot bind it, 8080 or a free one]
     #[arg(long, value_name = "P", requires = "edge")]
+    #[setting(scope = Machine)]
     pub ingress_http_port: Option<NonZeroU16>,
     /// Port of Ingresses and Gateways for HTTPS [default: 443; if `up` cannot bind it, 8443 or a free one]
     #[arg(long, value_name = "P", requires = "edge")]
+    #[setting(scope = Machine)]
     pub ingress_https_port: Option<NonZeroU16>,
 }
 

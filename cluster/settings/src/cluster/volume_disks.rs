@@ -12,21 +12,21 @@ use local::data_dir::{self, Entry};
 use local::{files, isolated};
 
 use super::node_flags::{NodeMount, node_mount};
-use crate::Record;
+use crate::{Record, key};
 
 /// The values of `--mount` that lie on an isolated node's directory of volumes, or on an entry of it.
 pub fn mounts(record: &Record) -> Vec<NodeMount> {
-    let given = record.values.entries().filter(|(name, ..)| *name == "mount");
+    let given = record.values.entries().filter(|(name, ..)| *name == key!("mount"));
     let mounts = given.flat_map(|(_, _, items)| items).filter_map(|item| node_mount(item).ok());
     mounts.filter(|mount| mount.node_path.starts_with(isolated::VOLUMES)).collect()
 }
 
 /// Removes one of the [`mounts`].
 pub fn drop_mount(record: &mut Record, mount: &NodeMount) {
-    let Some(value) = record.values.0.get_mut("mount") else { return };
+    let Some(value) = record.values.by_name.get_mut(key!("mount").name()) else { return };
     value.items.retain(|item| node_mount(item).as_ref() != Ok(mount));
     if value.items.is_empty() {
-        record.values.take("mount");
+        record.values.take(key!("mount"));
     }
 }
 

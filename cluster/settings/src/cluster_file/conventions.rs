@@ -12,7 +12,7 @@ use local::nodes::Roster;
 
 use super::node_image;
 use super::sources::Resolved;
-use crate::{Record, Role, Values};
+use crate::{Record, Role, Values, key};
 
 /// The start of the nodes' names in a cluster that has no name.
 const PREFIX: &str = "kind";
@@ -59,9 +59,19 @@ impl Resolved {
     pub fn fit(&mut self, cluster: Option<&LocalCluster>) -> anyhow::Result<Vec<PathBuf>> {
         let former = cluster.filter(|cluster| has_run(cluster));
         self.settle_version(former.map(|cluster| cluster.data_dir.as_path()))?;
+        let refuses_isolation = self.record.values.is_off(key!("isolated"));
+        if refuses_isolation
+            && let Some(cluster) = former
+            && Roster::read(&cluster.data_dir)?.isolated.is_some()
+        {
+            eprintln!(
+                "warning: --isolated=false has no effect: the first start isolated the nodes"
+            );
+        }
         let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let prefix = match former {
             Some(cluster) => Roster::read(&cluster.data_dir)?.isolated.map(|nodes| nodes.prefix),
+            None if refuses_isolation => None,
             None => {
                 let name = cluster.and_then(|cluster| cluster.name.as_deref());
                 let name = name.filter(|name| *name != DEFAULT_NAME).or(self.name.as_deref());
@@ -76,11 +86,12 @@ impl Resolved {
     }
 
     fn isolated(&self, conventions: &Conventions, prefix: &str) -> Result<Record, Usage> {
-        let mut words = vec!["--isolated-if-new".to_owned(), format!("--node-prefix={prefix}")];
+        let mut words =
+            vec![format!("--{}", key!("isolated-if-new")), key!("node-prefix").flag(prefix)];
         words.extend_from_slice(&conventions.flags);
         let mut further = Values::read(&Role::Up.command(), &words, Path::new("/"))?;
         let mut record = self.record.clone();
-        further.0.retain(|name, _| name == "node-taint" || !record.values.has(name));
+        further.retain(|key| key == key!("node-taint") || !record.values.is_decided(key));
         record.values.append(further);
         Ok(record)
     }
@@ -96,5 +107,5 @@ fn can_isolate(record: &Record) -> Result<bool, Usage> {
     #[cfg(feature = "node")]
     return Ok(record.settings::<crate::cluster::Settings>()?.is_isolated());
     #[cfg(not(feature = "node"))]
-    Ok(record.values.has("isolated"))
+    Ok(record.values.has(key!("isolated")))
 }

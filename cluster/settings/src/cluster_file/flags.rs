@@ -8,14 +8,12 @@ use serde_json::Value;
 
 use super::conventions::Conventions;
 use super::parts::Part;
-use crate::flags::{find, name_and_value};
+use crate::cluster::node_marks::NODE_TAINTS;
+use crate::flags::{canonical, find, name_and_value};
 use crate::kinds::{Kind, anchored};
 use crate::kubelet::config_file::read as read_file;
 use crate::kubelet::upstream::value_fault;
-use crate::{Role, Values, test_cluster};
-
-/// Flags of the command line that add to a file's, where all others replace them.
-const ADDING: [&str; 3] = ["apply", "image", "kube-proxy-arg"];
+use crate::{Key, Role, Values, key, keys, test_cluster};
 
 pub struct Flags {
     pub(super) role: Role,
@@ -75,36 +73,38 @@ impl Flags {
     }
 
     /// The value of a setting that wins, or of one that was added.
-    pub(super) fn value(&self, name: &str) -> Option<&str> {
-        let name = self.find(name)?.get_long()?;
-        self.winners.get(name).or(self.values.get(name))
+    pub(super) fn value(&self, key: Key) -> Option<&str> {
+        let key = Key::from_flag(self.find(key.name())?);
+        self.winners.get(key).or(self.values.get(key))
     }
 
     /// True also for a switch.
-    pub(super) fn has(&self, name: &str) -> bool {
-        let name = self.find(name).and_then(Arg::get_long).unwrap_or(name);
-        self.winners.has(name) || self.values.has(name)
+    pub(super) fn has(&self, key: Key) -> bool {
+        let key = self.find(key.name()).map_or(key, Key::from_flag);
+        self.winners.has(key) || self.values.has(key)
     }
 
     /// Adds a flag of the command. A switch takes `true` or `false`.
-    pub fn add(&mut self, field: &str, name: &str, value: &str) {
-        if let Some(part) = Part::of_flag(name) {
+    pub fn add(&mut self, field: &str, key: Key, value: &str) {
+        if let Some(part) = Part::of_flag(key) {
             let (name, value) = name_and_value(value);
             return self.add_argument(&format!("{field} {name}"), part, name, value);
         }
-        match name {
-            "kubelet-config" => self.add_kubelet_file(field, value),
+        match key.name() {
+            _ if key == key!("kubelet-config") => self.add_kubelet_file(field, value),
             #[cfg(feature = "node")]
-            _ if super::k3s::is_spelling(name) || (name, value) == ("flannel-backend", "none") => {
+            name if super::k3s::is_spelling(name)
+                || (key, value) == (key!("flannel-backend"), "none") =>
+            {
                 self.findings.refuse(
                     field,
                     "this is a spelling of k3s; give it as a flag, or in k3s's config.yaml",
                 )
             }
-            "config" | "help" | "kubelet-env-file" => {
+            name if name == "help" || keys!["config", "kubelet-env-file"].contains(&key) => {
                 self.findings.refuse(field, "it is not a setting; leave it out")
             }
-            _ => self.add_own(field, name, value),
+            _ => self.add_own(field, key, value),
         }
     }
 
@@ -116,22 +116,26 @@ impl Flags {
     }
 
     /// As [`Self::add`], for a flag that needs no translation.
-    pub(super) fn add_own(&mut self, field: &str, name: &str, value: &str) {
-        let flag = self.find(name).cloned();
-        let name = flag.as_ref().and_then(Arg::get_long).unwrap_or(name);
+    pub(super) fn add_own(&mut self, field: &str, key: Key, value: &str) {
+        let flag = self.find(key.name()).cloned();
+        let key = flag.as_ref().map_or(key, Key::from_flag);
+        let name = key.name();
+        let value = canonical(key, value);
         if self.role == Role::Test {
-            if test_cluster::is_agreed(name, value) {
+            if test_cluster::is_agreed(key, value) {
                 return;
             }
-            if test_cluster::has_no_effect(name, value, self.value("level")) {
+            if test_cluster::has_no_effect(key, value, self.value(key!("level"))) {
                 return self.findings.ignore(field);
             }
         }
         let Some(flag) = &flag else { return self.lack(field, name) };
         // The hosts of a cluster share a file, and each adds its own labels and taints.
         let is_of_host = matches!(self.role, Role::Server | Role::Agent)
-            && (name.starts_with("node-label") || name.starts_with("node-taint"));
-        if !is_of_host && !ADDING.contains(&name) && self.winners.has(name) {
+            && (key == NODE_TAINTS
+                || keys!["node-label", "node-labels", "node-taint"].contains(&key));
+        let adds_to_file = key.declaration().is_some_and(|setting| setting.adds_to_file);
+        if !is_of_host && !adds_to_file && self.winners.is_decided(key) {
             return;
         }
         // Nodes with numbers are those of the control plane's host.
@@ -141,7 +145,8 @@ impl Flags {
         let mut new = Values::default();
         match (flag.get_action().takes_values(), value) {
             (true, _) | (false, "true") => new.add(flag, value, &self.directory),
-            (false, "false") => return,
+            (false, "false") if self.values.has(key) => return,
+            (false, "false") => return self.values.switch_off(key),
             (false, _) => return self.findings.refuse(field, "true or false is expected"),
         }
         let words = new.words();
@@ -177,11 +182,11 @@ impl Flags {
     }
 
     fn fault(&mut self, flag: &Arg, new: &Values) -> Option<String> {
-        let name = flag.get_long()?;
+        let key = Key::from_flag(flag);
         // A cluster that has run starts without its manifests.
         let is_needed =
-            Kind::of(flag) == Kind::Input && (name != "apply" || self.role == Role::Test);
-        let input = new.get(name).filter(|_| self.needs_inputs && is_needed);
+            Kind::of(flag) == Kind::Input && (key != key!("apply") || self.role == Role::Test);
+        let input = new.get(key).filter(|_| self.needs_inputs && is_needed);
         if let Some(path) = input.filter(|path| !path.contains("://") && !Path::new(path).exists())
         {
             return Some(format!("{path} does not exist"));
@@ -225,5 +230,6 @@ impl Flags {
 
 /// The kubelet and the API share one list of cipher suites, which must not grow by the other's.
 pub(super) fn may_repeat(flag: &Arg) -> bool {
-    matches!(flag.get_action(), ArgAction::Append) && flag.get_long() != Some("tls-cipher-suites")
+    matches!(flag.get_action(), ArgAction::Append)
+        && Key::from_flag(flag) != key!("tls-cipher-suites")
 }

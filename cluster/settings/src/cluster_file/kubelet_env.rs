@@ -8,6 +8,7 @@ use local::exit::Usage;
 use super::flags::Flags;
 use super::parts::Part;
 use super::sources::Resolved;
+use crate::Key;
 use crate::flags::{assignments, named_values};
 
 /// Field, name and value.
@@ -42,7 +43,7 @@ impl Resolved {
         self.add_below("", Path::new("/"), |flags: &mut Flags| {
             for (field, name, value) in &all {
                 let is_added = name == "node-labels" || name == "register-with-taints";
-                match flags.value(name).filter(|own| own != value && !is_added).map(str::to_owned) {
+                match flags.value(Key::unchecked(name)).filter(|own| own != value && !is_added).map(str::to_owned) {
                     Some(own) => flags.findings.refuse(
                         field,
                         format!("the service was set up with {own}; give that value, or set the host up again"),

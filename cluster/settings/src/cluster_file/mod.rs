@@ -18,6 +18,8 @@ mod spellings_test;
 #[cfg(test)]
 mod tests;
 mod translation;
+#[cfg(feature = "node")]
+mod validation;
 mod version;
 
 pub use self::conventions::Conventions;
@@ -26,7 +28,7 @@ pub use self::kubelet_env::add_kubelet_arguments;
 pub use self::native::API_VERSION;
 pub use self::parts::Part;
 pub use self::schema::schema;
-pub use self::sources::{KubeletSources, Resolved, Sources, for_service, resolve};
+pub use self::sources::{KubeletSources, Resolved, Sources, config_text, for_service, resolve};
+pub use self::translation::{read, source};
 #[cfg(feature = "node")]
-pub use self::translation::validate;
-pub use self::translation::{is_cluster_file, read, source};
+pub use self::validation::{intended_role, validate};

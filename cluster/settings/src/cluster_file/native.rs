@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::flags::Flags;
 use super::parts::Part;
+use crate::{Key, key};
 
 pub const API_VERSION: &str = "coracle.io/v1alpha1";
 
@@ -12,15 +13,15 @@ pub(super) enum Shape {
     /// Read before the others.
     Head,
     /// A value of this flag.
-    One(&'static str),
+    One(Key<'static>),
     /// A list of them.
-    Each(&'static str),
+    Each(Key<'static>),
     /// `false` sets this switch.
-    Unless(&'static str),
+    Unless(Key<'static>),
     /// A number, or a list with [`NODE_FIELDS`].
     Nodes,
     /// A map whose entries, with `=`, are values of this flag.
-    Pairs(&'static str),
+    Pairs(Key<'static>),
     /// A map of flags of the command.
     Flags,
     /// A map of flags of upstream's program.
@@ -29,53 +30,54 @@ pub(super) enum Shape {
 
 use Shape::{Arguments, Each, Head, Nodes, One, Pairs, Unless};
 
+/// The format of the file. A build without nodes reads all of it too, though it lacks most of these settings.
 pub(super) const FIELDS: &[(&str, Shape)] = &[
     ("$schema", Head),
     ("apiVersion", Head),
     ("kind", Head),
     ("name", Head),
-    ("runtime", One("runtime")),
+    ("runtime", One(key!("runtime"))),
     ("nodes", Nodes),
-    ("ports", Each("publish")),
-    ("mounts", Each("mount")),
-    ("images", Each("image")),
-    ("manifests", Each("apply")),
-    ("addons.ingress", One("ingress")),
-    ("addons.ingressHTTPPort", One("ingress-http-port")),
-    ("addons.ingressHTTPSPort", One("ingress-https-port")),
-    ("addons.gateway", One("gateway")),
-    ("addons.gatewayDefinitions", One("gateway-definitions")),
-    ("addons.gatewayPorts", Each("gateway-port")),
-    ("addons.loadBalancerPool", One("load-balancer-pool")),
-    ("addons.localVolumes", Unless("no-local-volumes")),
-    ("registries.builtIn", One("registry")),
-    ("registries.builtInPort", One("registry-port")),
-    ("registries.configFile", One("private-registry")),
-    ("registries.hostsDir", One("registry-hosts-dir")),
-    ("registries.insecure", Each("insecure-registry")),
-    ("registries.mirrors", Pairs("registry-mirror")),
-    ("networking.apiServerPort", One("secure-port")),
-    ("networking.bindAddress", One("bind-address")),
-    ("networking.dnsAddress", One("cluster-dns")),
-    ("networking.dnsDomain", One("cluster-domain")),
-    ("networking.nodePortRange", One("service-node-port-range")),
-    ("networking.podSubnet", One("cluster-cidr")),
-    ("networking.serviceSubnet", One("service-cluster-ip-range")),
+    ("ports", Each(key!("publish"))),
+    ("mounts", Each(key!("mount"))),
+    ("images", Each(key!("image"))),
+    ("manifests", Each(key!("apply"))),
+    ("addons.ingress", One(key!("ingress"))),
+    ("addons.ingressHTTPPort", One(key!("ingress-http-port"))),
+    ("addons.ingressHTTPSPort", One(key!("ingress-https-port"))),
+    ("addons.gateway", One(key!("gateway"))),
+    ("addons.gatewayDefinitions", One(key!("gateway-definitions"))),
+    ("addons.gatewayPorts", Each(key!("gateway-port"))),
+    ("addons.loadBalancerPool", One(key!("load-balancer-pool"))),
+    ("addons.localVolumes", Unless(key!("no-local-volumes"))),
+    ("registries.builtIn", One(key!("registry"))),
+    ("registries.builtInPort", One(key!("registry-port"))),
+    ("registries.configFile", One(key!("private-registry"))),
+    ("registries.hostsDir", One(key!("registry-hosts-dir"))),
+    ("registries.insecure", Each(key!("insecure-registry"))),
+    ("registries.mirrors", Pairs(key!("registry-mirror"))),
+    ("networking.apiServerPort", One(key!("secure-port"))),
+    ("networking.bindAddress", One(key!("bind-address"))),
+    ("networking.dnsAddress", One(key!("cluster-dns"))),
+    ("networking.dnsDomain", One(key!("cluster-domain"))),
+    ("networking.nodePortRange", One(key!("service-node-port-range"))),
+    ("networking.podSubnet", One(key!("cluster-cidr"))),
+    ("networking.serviceSubnet", One(key!("service-cluster-ip-range"))),
     ("apiServer.args", Arguments(Part::ApiServer)),
     ("controllerManager.args", Arguments(Part::Controllers)),
     ("kubelet.args", Arguments(Part::Kubelet)),
-    ("kubelet.configFile", One("kubelet-config")),
+    ("kubelet.configFile", One(key!("kubelet-config"))),
     ("proxy.args", Arguments(Part::Proxy)),
     ("scheduler.args", Arguments(Part::Scheduler)),
-    ("scheduler.configFile", One("scheduler-config")),
+    ("scheduler.configFile", One(key!("scheduler-config"))),
     ("flags", Shape::Flags),
 ];
 
 pub(super) const NODE_FIELDS: &[(&str, Shape)] = &[
-    ("labels", Pairs("node-label")),
-    ("mounts", Each("mount")),
-    ("ports", Each("publish")),
-    ("taints", Each("node-taint")),
+    ("labels", Pairs(key!("node-label"))),
+    ("mounts", Each(key!("mount"))),
+    ("ports", Each(key!("publish"))),
+    ("taints", Each(key!("node-taint"))),
 ];
 
 pub(super) fn translate(document: &Value, flags: &mut Flags) {
@@ -125,7 +127,7 @@ impl Reader<'_> {
             (Unless(name), Value::Bool(false)) => self.flags.add(field, name, "true"),
             (Unless(_), _) => self.flags.findings.refuse(field, "true or false is expected"),
             (Nodes, Value::Array(nodes)) => self.nodes(nodes),
-            (Nodes, _) => self.add(field, "nodes", "", value),
+            (Nodes, _) => self.add(field, key!("nodes"), "", value),
             (Pairs(name), _) => {
                 for (key, value) in self.entries(field, value) {
                     self.add_each(&format!("{field}.{key}"), name, &format!("{key}="), value);
@@ -135,7 +137,7 @@ impl Reader<'_> {
                 for (key, value) in self.entries(field, value) {
                     self.add_each(
                         &format!("{field}.{key}"),
-                        key.trim_start_matches('-'),
+                        Key::unchecked(key.trim_start_matches('-')),
                         "",
                         value,
                     );
@@ -153,7 +155,7 @@ impl Reader<'_> {
     }
 
     fn nodes(&mut self, nodes: &[Value]) {
-        self.flags.add("nodes", "nodes", &nodes.len().to_string());
+        self.flags.add("nodes", key!("nodes"), &nodes.len().to_string());
         for (index, node) in nodes.iter().enumerate() {
             let (place, suffix) = (format!("nodes[{index}]."), format!("@{}", index + 1));
             Reader { flags: &mut *self.flags, fields: NODE_FIELDS, place, suffix }
@@ -161,13 +163,13 @@ impl Reader<'_> {
         }
     }
 
-    fn add(&mut self, field: &str, name: &str, prefix: &str, value: &Value) {
+    fn add(&mut self, field: &str, name: Key, prefix: &str, value: &Value) {
         if let Some(value) = self.flags.scalar(field, value) {
             self.flags.add(field, name, &format!("{prefix}{value}{}", self.suffix));
         }
     }
 
-    fn add_each(&mut self, field: &str, name: &str, prefix: &str, value: &Value) {
+    fn add_each(&mut self, field: &str, name: Key, prefix: &str, value: &Value) {
         let Value::Array(items) = value else { return self.add(field, name, prefix, value) };
         for (index, item) in items.iter().enumerate() {
             self.add(&format!("{field}[{index}]"), name, prefix, item);

@@ -7,12 +7,12 @@ use findings::{Findings, Unread};
 use serde_json::Value;
 
 use super::flags::Flags;
-use crate::Role;
 use crate::api::features::judge_versions;
 use crate::controllers::ControllerSettings;
 use crate::flags::{declares, name_and_value};
 use crate::kubelet::config_file::arguments as arguments_of_file;
 use crate::kubelet::upstream::Setting;
+use crate::{Key, Role, key, keys};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
@@ -83,19 +83,19 @@ const UNREAD_OF_COMPONENTS: [Unread; 17] = [
 ];
 
 /// Flags of etcd that a cluster's process has under the same name.
-pub(super) const OF_STORE: [&str; 2] = ["memory-budget", "quota-backend-bytes"];
+pub(super) const OF_STORE: [Key; 2] = keys!["memory-budget", "quota-backend-bytes"];
 
 impl Part {
     /// The part of a flag such as `--kubelet-arg`.
-    pub(super) fn of_flag(name: &str) -> Option<Self> {
-        Some(match name {
-            "kubelet-arg" => Self::Kubelet,
-            "kube-apiserver-arg" => Self::ApiServer,
-            "kube-controller-manager-arg" => Self::Controllers,
-            "kube-scheduler-arg" => Self::Scheduler,
-            "kube-proxy-arg" => Self::Proxy,
-            _ => return None,
-        })
+    pub(super) fn of_flag(key: Key) -> Option<Self> {
+        let parts = [
+            (key!("kubelet-arg"), Self::Kubelet),
+            (key!("kube-apiserver-arg"), Self::ApiServer),
+            (key!("kube-controller-manager-arg"), Self::Controllers),
+            (key!("kube-scheduler-arg"), Self::Scheduler),
+            (key!("kube-proxy-arg"), Self::Proxy),
+        ];
+        parts.into_iter().find_map(|(own, part)| (own == key).then_some(part))
     }
 
     fn unread(self, name: &str) -> Option<&'static Unread> {
@@ -118,7 +118,7 @@ impl Flags {
     pub fn add_argument(&mut self, field: &str, part: Part, name: &str, value: &str) {
         match (self.role, part) {
             (Role::Agent, Part::Kubelet) if name != "config" && self.find(name).is_some() => {
-                return self.add_own(field, name, value);
+                return self.add_own(field, Key::unchecked(name), value);
             }
             (Role::Agent, Part::ApiServer | Part::Controllers | Part::Scheduler | Part::Store) => {
                 return self.findings.ignore(field);
@@ -142,13 +142,15 @@ impl Flags {
                 let reason = "Kubernetes has removed PodSecurityPolicy; use Pod Security admission";
                 self.findings.refuse(field, reason)
             }
-            (Part::Kubelet, "config") => self.add(field, "kubelet-config", value),
+            (Part::Kubelet, "config") => self.add(field, key!("kubelet-config"), value),
             (Part::Kubelet, _) => self.add_to_kubelet(field, name, value),
             (Part::ApiServer, _) => self.add_to_api(field, name, value),
             (Part::Controllers | Part::Scheduler, _) => {
                 self.add_to_component(field, part, name, value)
             }
-            (Part::Proxy, _) => self.add_own(field, "kube-proxy-arg", &format!("{name}={value}")),
+            (Part::Proxy, _) => {
+                self.add_own(field, key!("kube-proxy-arg"), &format!("{name}={value}"))
+            }
         }
     }
 
@@ -166,9 +168,12 @@ impl Flags {
             for (name, value) in words.iter().map(|word| name_and_value(word)) {
                 // kubeadm always writes an endpoint.
                 let is_overruled = name == "container-runtime-endpoint"
-                    && matches!(self.value("runtime"), Some("containers" | "hollow" | "none"));
+                    && matches!(
+                        self.value(key!("runtime")),
+                        Some("containers" | "hollow" | "none")
+                    );
                 // Taints for single nodes leave room for those of all.
-                let is_open = self.value(name).is_none()
+                let is_open = self.value(Key::unchecked(name)).is_none()
                     || name == "register-with-taints" && matches!(self.role, Role::Up | Role::Test);
                 if !is_overruled && is_open {
                     let setting = Setting::all().find(|setting| setting.flag == name);
@@ -196,13 +201,13 @@ impl Flags {
         let items = value.split(',').filter(|item| !item.is_empty());
         match name {
             "node-labels" | "register-with-taints" => {
-                items.for_each(|one| self.add_own(field, name, one))
+                items.for_each(|one| self.add_own(field, Key::unchecked(name), one))
             }
             #[cfg(feature = "node")]
             _ if self.role != Role::Test && self.find(name).is_none() => {
                 self.refuse_of::<crate::kubelet::options::Options>(field, "kubelet", name)
             }
-            _ => self.add_own(field, name, value),
+            _ => self.add_own(field, Key::unchecked(name), value),
         }
     }
 
@@ -212,16 +217,16 @@ impl Flags {
             return;
         }
         match self.role == Role::Test || self.find(name).is_some() {
-            true => self.add_own(field, name, value),
+            true => self.add_own(field, Key::unchecked(name), value),
             false => self.refuse_of::<crate::api::alone::Options>(field, "apiserver", name),
         }
     }
 
     fn add_to_store(&mut self, field: &str, name: &str, value: &str) {
-        if OF_STORE.contains(&name) {
-            return self.add_own(field, name, value);
+        if OF_STORE.contains(&Key::unchecked(name)) {
+            return self.add_own(field, Key::unchecked(name), value);
         }
-        let taken = OF_STORE.join(" and ");
+        let taken = OF_STORE.map(Key::name).join(" and ");
         let reason =
             format!("the built-in store takes only {taken}; remove it, or use etcd.external");
         self.findings.refuse(field, reason);
@@ -235,11 +240,18 @@ impl Flags {
             return;
         }
         match (part, name) {
-            (_, "bind-address") => self.add_own(field, &format!("{command}-bind-address"), value),
-            (Part::Scheduler, "config") => self.add_own(field, "scheduler-config", value),
+            (Part::Scheduler, "bind-address") => {
+                self.add_own(field, key!("scheduler-bind-address"), value)
+            }
+            (_, "bind-address") => {
+                self.add_own(field, key!("controller-manager-bind-address"), value)
+            }
+            (Part::Scheduler, "config") => self.add_own(field, key!("scheduler-config"), value),
             (Part::Scheduler, _) => self.refuse_of_component(field, command),
-            (_, "service-cluster-ip-range") => self.add_own(field, name, value),
-            _ if declares::<ControllerSettings>(name) => self.add_own(field, name, value),
+            (_, "service-cluster-ip-range") => self.add_own(field, Key::unchecked(name), value),
+            _ if declares::<ControllerSettings>(name) => {
+                self.add_own(field, Key::unchecked(name), value)
+            }
             _ => self.refuse_of_component(field, command),
         }
     }

@@ -6,8 +6,10 @@ use clap::{Arg, Command};
 use serde_json::{Value, json};
 
 use super::native::{API_VERSION, FIELDS, NODE_FIELDS, Shape};
+use crate::declaration::{Arity, ValueType};
 use crate::kinds::is;
 use crate::role::Role;
+use crate::{Key, keys};
 
 pub fn schema() -> Value {
     let mut schema = section(FIELDS, &Role::Server.command());
@@ -29,8 +31,8 @@ fn section(fields: &[(&str, Shape)], command: &Command) -> Value {
 }
 
 fn field(path: &str, shape: Shape, command: &Command) -> Value {
-    let flag = |name| {
-        let found = command.get_arguments().find(|flag| flag.get_long() == Some(name));
+    let flag = |name: Key| {
+        let found = command.get_arguments().find(|flag| Key::from_flag(flag) == name);
         found.expect("each field names a setting")
     };
     let any = json!({"type": ["string", "integer", "boolean", "array"], "items": {"type": ["string", "integer", "boolean"]}});
@@ -43,9 +45,9 @@ fn field(path: &str, shape: Shape, command: &Command) -> Value {
             json!({"description": "Name of the cluster (--cluster)", "type": "string"})
         }
         (Shape::Head, _) => json!({"type": "string"}),
-        (Shape::One(name), _) => single(flag(name)),
+        (Shape::One(name), _) => setting(flag(name)),
         (Shape::Each(name), _) => {
-            json!({"description": about(flag(name)), "type": "array", "items": {"type": "string"}})
+            json!({"description": about(flag(name)), "type": "array", "items": item(flag(name))})
         }
         (Shape::Unless(name), _) => {
             json!({"description": format!("If false: {}", about(flag(name))), "type": "boolean"})
@@ -57,32 +59,57 @@ fn field(path: &str, shape: Shape, command: &Command) -> Value {
             "oneOf": [{"type": "integer", "minimum": 1}, {"type": "array", "minItems": 1, "items": section(NODE_FIELDS, command)}],
         }),
         (Shape::Flags, _) => {
-            let mut all =
-                map("Any settings by the name of their flag, without dashes; a switch takes true");
-            let is_setting = |flag: &&Arg| flag.get_id() != "config" && flag.get_help().is_some();
+            let mut all = map(
+                "Any settings by the name of their flag, without dashes; a switch takes true or false",
+            );
+            let is_setting = |flag: &&Arg| {
+                !keys!["config", "kubelet-env-file"].contains(&Key::from_flag(flag))
+                    && flag.get_help().is_some()
+            };
             for flag in command.get_arguments().filter(is_setting) {
-                all["properties"][flag.get_long().unwrap_or_default()] =
-                    json!({"description": about(flag), "type": any["type"]});
+                all["properties"][flag.get_long().unwrap_or_default()] = setting(flag);
             }
             all
         }
     }
 }
 
-fn single(flag: &Arg) -> Value {
-    let mut schema = match form(flag) {
-        _ if !flag.get_action().takes_values() => json!({"type": "boolean"}),
-        _ if is::<u16>(flag) => json!({"type": "integer", "minimum": 0, "maximum": u16::MAX}),
-        _ if is::<NonZeroU16>(flag) => {
-            json!({"type": "integer", "minimum": 1, "maximum": u16::MAX})
-        }
-        words if words.starts_with(char::is_lowercase) => {
-            json!({"enum": Vec::from_iter(words.split('|'))})
-        }
-        _ => json!({"type": "string"}),
-    };
+/// The schema of a setting. One that may be repeated takes an item or a list of them.
+fn setting(flag: &Arg) -> Value {
+    let mut schema = item(flag);
+    if Key::from_flag(flag).declaration().is_some_and(|setting| setting.arity == Arity::List) {
+        let mut types =
+            schema["type"].as_array().cloned().unwrap_or_else(|| vec![schema["type"].clone()]);
+        types.push("array".into());
+        schema = json!({"type": types, "items": schema});
+    }
     schema["description"] = about(flag).into();
     schema
+}
+
+fn item(flag: &Arg) -> Value {
+    let declaration = Key::from_flag(flag).declaration();
+    match declaration.map_or(ValueType::Text, |setting| setting.value_type) {
+        ValueType::Boolean => json!({"type": "boolean"}),
+        ValueType::Integer if is::<u16>(flag) || is::<NonZeroU16>(flag) => {
+            let minimum = u16::from(is::<NonZeroU16>(flag));
+            json!({"type": "integer", "minimum": minimum, "maximum": u16::MAX})
+        }
+        ValueType::Integer => json!({"type": "integer"}),
+        ValueType::IntegerOrText => json!({"type": ["integer", "string"]}),
+        ValueType::Text => match choices(flag) {
+            words if words.is_empty() => json!({"type": "string"}),
+            words => json!({"type": "string", "enum": words}),
+        },
+    }
+}
+
+/// The words that a flag takes, if its parser or its help lists them.
+fn choices(flag: &Arg) -> Vec<String> {
+    if form(flag).starts_with(char::is_lowercase) {
+        return form(flag).split('|').map(str::to_owned).collect();
+    }
+    flag.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect()
 }
 
 fn form(flag: &Arg) -> &str {

@@ -7,32 +7,41 @@ use local::exit::Usage;
 use super::conventions::Conventions;
 use super::flags::Flags;
 use super::translation::{is_cluster, is_of_kind, source, translate};
+use crate::declaration::Declared;
 use crate::kinds::{Input, OptionalInput};
-use crate::{Record, Role, Values};
+use crate::{Key, Record, Role, Values, key, keys};
 
-const ARGUMENTS: [&str; 4] =
-    ["kubelet-arg", "kube-apiserver-arg", "kube-controller-manager-arg", "kube-scheduler-arg"];
+const ARGUMENTS: [Key; 4] =
+    keys!["kubelet-arg", "kube-apiserver-arg", "kube-controller-manager-arg", "kube-scheduler-arg"];
 
-// The flags that `resolve` replaces. A doc comment would become that of the command.
-#[derive(Clone, Debug, clap::Args)]
+/// The flags that [`resolve`] replaces with the settings that they stand for.
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = Machine)]
+#[expect(dead_code, reason = "`resolve` takes these flags by their keys")]
 pub struct Sources {
-    /// The cluster's settings as a coracle.yaml, or in kind's or k3s's format, - for standard input; flags override it
+    /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input; flags override it
     #[arg(long, value_name = "FILE")]
+    #[setting(topic = Cluster, common(Up, Server, Test))]
     config: Option<Input>,
     #[command(flatten)]
     kubelet: KubeletSources,
     /// A flag of kube-apiserver, such as oidc-client-id=kubectl; may be repeated
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    #[setting(topic = ControlPlane)]
     kube_apiserver_arg: Vec<String>,
     /// A flag of kube-controller-manager, such as node-monitor-grace-period=20s; may be repeated
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    #[setting(topic = ControlPlane)]
     kube_controller_manager_arg: Vec<String>,
     /// A flag of kube-scheduler, such as config=scheduler.yaml; may be repeated
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    #[setting(topic = ControlPlane)]
     kube_scheduler_arg: Vec<String>,
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = Machine, topic = Nodes)]
+#[expect(dead_code, reason = "`resolve` takes these flags by their keys")]
 pub struct KubeletSources {
     /// A KubeletConfiguration; flags override it
     #[arg(long, value_name = "FILE")]
@@ -52,7 +61,7 @@ pub struct Resolved {
     pub name: Option<String>,
     /// Settings that have no effect here.
     pub warnings: Vec<String>,
-    /// Those of kind, until [`Self::prepare`] has applied them.
+    /// kind's conventions, if the file is kind's. [`Self::prepare`] applies and clears them.
     pub conventions: Option<Conventions>,
     /// kind's node images and the feature gates, until the version is settled.
     pub(super) images: Vec<String>,
@@ -78,6 +87,10 @@ impl Resolved {
         let mut flags =
             Flags::new(self.record.role, directory).yielding_to(self.record.values.clone());
         fill(&mut flags);
+        self.merge_below(origin, flags)
+    }
+
+    fn merge_below(&mut self, origin: &str, mut flags: Flags) -> Result<(), Usage> {
         self.gates.append(origin, flags.take_gates());
         let outcome = flags.finish();
         let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
@@ -91,11 +104,12 @@ impl Resolved {
     fn expanding(
         role: Role,
         mut given: Values,
-        names: &[&str],
+        names: &[Key],
         env_files: &[String],
         directory: &Path,
     ) -> Result<Self, Usage> {
-        let found = Vec::from_iter(names.iter().filter_map(|name| Some((name, given.take(name)?))));
+        let found =
+            Vec::from_iter(names.iter().filter_map(|name| Some((*name, given.take(*name)?))));
         let mut resolved = Self { record: Record { role, values: given }, ..Self::default() };
         resolved.add_kubelet_env(env_files)?;
         if !found.is_empty() {
@@ -112,13 +126,23 @@ impl Resolved {
 /// The settings of flags that were typed in `directory`. Plain flags win over the components' own, those over
 /// `--kubelet-config`, and all over `--config`.
 pub fn resolve(role: Role, given: Values, directory: &Path) -> Result<Resolved, Usage> {
-    let mut resolved = read_sources(role, given, directory)?;
+    let mut resolved = read_sources(role, given, directory, &config_text)?;
     resolved.settle_own_version().map(|()| resolved)
 }
 
-fn read_sources(role: Role, mut given: Values, directory: &Path) -> Result<Resolved, Usage> {
-    let file = given.take("config").and_then(|mut files| files.pop());
-    let mut names = [&["kubelet-config"], &ARGUMENTS[..]].concat();
+/// The text of the file of `--config`. k3s's file may be missing if its folder of drop-ins exists.
+pub fn config_text(file: &Path) -> Result<String, Usage> {
+    if has_only_folder(file) { Ok(String::new()) } else { source(file) }
+}
+
+pub(super) fn read_sources(
+    role: Role,
+    mut given: Values,
+    directory: &Path,
+    read_config: &dyn Fn(&Path) -> Result<String, Usage>,
+) -> Result<Resolved, Usage> {
+    let file = given.take(key!("config")).and_then(|mut files| files.pop());
+    let mut names = [&keys!["kubelet-config"], &ARGUMENTS[..]].concat();
     if role == Role::Test {
         if file.as_deref() == Some("-") {
             return Err(Usage(
@@ -126,16 +150,16 @@ fn read_sources(role: Role, mut given: Values, directory: &Path) -> Result<Resol
             ));
         }
         // The parts' structs bring some along, which get the warning as they do in a file.
-        names.extend(crate::test_cluster::moot());
+        names.extend(crate::test_cluster::IGNORED);
     }
-    let env_files = given.take("kubelet-env-file").unwrap_or_default();
+    let env_files = given.take(key!("kubelet-env-file")).unwrap_or_default();
     #[cfg(feature = "node")]
     let mut of_k3s = super::k3s::Dialect::take(role, &mut given);
     #[cfg(feature = "node")]
     let file = file.or_else(|| of_k3s.file_of_variable());
     let mut resolved = Resolved::expanding(role, given, &names, &env_files, directory)?;
     if let Some(file) = file {
-        let text = if has_only_folder(&file) { String::new() } else { source(Path::new(&file))? };
+        let text = read_config(Path::new(&file))?;
         #[cfg(feature = "node")]
         if super::k3s::is_its_file(&text, Path::new(&file)) {
             of_k3s.read_file(Path::new(&file), &text)?;
@@ -149,9 +173,9 @@ fn read_sources(role: Role, mut given: Values, directory: &Path) -> Result<Resol
 }
 
 #[cfg_attr(not(feature = "node"), expect(unused_variables))]
-fn has_only_folder(file: &str) -> bool {
+fn has_only_folder(file: &Path) -> bool {
     #[cfg(feature = "node")]
-    return super::k3s::has_only_folder(Path::new(file));
+    return super::k3s::has_only_folder(file);
     #[cfg(not(feature = "node"))]
     false
 }
@@ -191,14 +215,14 @@ pub fn for_service(
     fit(&mut resolved)?;
     resolved.conventions.iter().try_for_each(Conventions::check_without_isolation)?;
     let is_lasting = |file: &str| {
-        has_only_folder(file)
+        has_only_folder(Path::new(file))
             || !crate::kinds::is_stream(Path::new(file))
                 && Path::new(file).is_file()
                 && base::textfile::read(Path::new(file)).is_ok_and(|text| !is_of_kind(&text))
     };
-    let kept = match ["config", "kubelet-config"]
+    let kept = match keys!["config", "kubelet-config"]
         .iter()
-        .filter_map(|name| given.get(name))
+        .filter_map(|name| given.get(*name))
         .all(is_lasting)
     {
         true => {
@@ -207,7 +231,7 @@ pub fn for_service(
             kept.overlay(resolved.of_variables.clone());
             kept
         }
-        false => resolved.record.values.clone(),
+        false => resolved.record.values.clone().without_switched_off(),
     };
     Ok((resolved, kept))
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::native::{FIELDS, Shape};
 use super::{for_service, resolve};
 use crate::kinds::{Kind, is};
-use crate::{Record, Role, Values};
+use crate::{Key, Record, Role, Values};
 
 /// Each setting takes at least one of these.
 const SAMPLES: &str = "7 latest 90s true false a a=b a=b:NoSchedule 10.1.0.0/16 10.0.0.9 https://a:1 a.lan:1 8080:80 \
@@ -74,10 +74,9 @@ fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result
         });
         documents.push(json!({"flags": {name: filed}}));
     }
-    for (path, _) in FIELDS
-        .iter()
-        .filter(|(_, shape)| matches!(shape, Shape::One(own) | Shape::Each(own) if *own == name))
-    {
+    for (path, _) in FIELDS.iter().filter(
+        |(_, shape)| matches!(shape, Shape::One(own) | Shape::Each(own) if own.name() == name),
+    ) {
         documents.push(path.rsplit('.').fold(json!(filed), |inner, key| json!({key: inner})));
     }
     let declares = |part: fn(Command) -> Command| {
@@ -142,14 +141,18 @@ fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record
             }
             expected.write(root)?;
             if Kind::of(flag) == Kind::Secret {
-                expected.values.take(name);
+                expected.values.take(Key::unchecked(name));
             }
             if name == "data-dir" {
                 // A record that lies elsewhere than it says was moved, and follows its directory.
-                expected.values.set(name, Kind::Directory, root.display());
+                expected.values.set(Key::unchecked(name), Kind::Directory, root.display());
             }
             let recorded = Record::of_directory(root)?.expect("written");
-            assert_eq!(recorded.values.0.get(name), expected.values.0.get(name), "{name}");
+            assert_eq!(
+                recorded.values.by_name.get(name),
+                expected.values.by_name.get(name),
+                "{name}"
+            );
         }
     }
     Ok(())
@@ -170,4 +173,31 @@ fn every_path_has_a_type_that_tells_its_use() {
             assert!(is_typed || !form.starts_with("FILE") && !form.starts_with("DIR"), "--{name}");
         }
     }
+}
+
+#[test]
+fn every_switch_is_turned_off_over_a_file_also_in_a_unit_and_over_a_record() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let root = directory.path();
+    for role in Role::WITH_DIRECTORY {
+        let command = role.command();
+        for (name, flag) in settings(&command).filter(|(_, flag)| crate::switches::is_switch(flag))
+        {
+            let key = Key::from_flag(flag);
+            let file =
+                json!({"apiVersion": super::API_VERSION, "kind": "Cluster", "flags": {name: true}});
+            std::fs::write(root.join("file"), file.to_string())?;
+            let given = read(role, &["--config=file".to_owned(), key.flag(false)], root);
+            let (resolved, unit) = for_service(role, given, root, |_| Ok(()))?;
+            let restarted = resolve(role, read(role, &unit.overriding_words(), root), root)?;
+            let mut recorded = read(role, &[key.flag(true)], root);
+            assert!(recorded.has(key), "{name}");
+            recorded.overlay(resolved.record.values.clone());
+            for values in [resolved.record.values, restarted.record.values, recorded] {
+                let expected = json!({"runtime": {"kind": "plain", "items": ["containers"]}});
+                assert_eq!(serde_json::to_value(values)?, expected, "{role:?} {name}");
+            }
+        }
+    }
+    Ok(())
 }

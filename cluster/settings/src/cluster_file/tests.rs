@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::native::FIELDS;
-use crate::Record;
+use crate::{Record, Role, key};
 
 const HEAD: &str = "apiVersion: coracle.io/v1alpha1\nkind: Cluster\n";
 const KIND: &str = "apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n";
@@ -370,9 +370,16 @@ fn the_schema_has_every_field_and_setting_with_its_type() {
         ("addons.ingressHTTPPort", "integer"),
         ("networking.podSubnet", "string"),
         ("ports", "array"),
+        ("flags.max-pods", "integer"),
+        ("flags.memory", "boolean"),
+        ("flags.hardened", "boolean"),
+        ("flags.node-name", "string"),
     ] {
         assert_eq!(at(path)["type"], expected, "{path}");
     }
+    assert_eq!(at("flags.history-max-size")["type"], json!(["integer", "string"]));
+    assert_eq!(at("flags.tls-san")["type"], json!(["string", "array"]));
+    assert_eq!(at("addons.gatewayPorts")["items"]["type"], "integer");
     assert_eq!(at("runtime")["enum"], json!(["auto", "containers", "cri", "hollow", "none"]));
     assert_has(
         &at("flags.max-pods")["description"].to_string(),
@@ -386,7 +393,7 @@ fn the_examples_pass_the_checks_of_a_start() {
         let path =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples").join(name);
         let source = super::source(&path).expect("read");
-        super::validate(&source, &path).expect(name);
+        super::validate(Role::Up, &source, &path).expect(name);
     }
 }
 
@@ -415,7 +422,42 @@ fn gates_are_judged_by_the_version_that_the_cluster_gets() {
         format!("server --data-dir={data_dir} --kubelet-arg=feature-gates=ImageVolume=false");
     assert_has(&outcome(&restart, ""), &["refused", "ImageVolume"]);
     let mut former = Record::default();
-    former.values.set(crate::kubernetes_version::FLAG, crate::kinds::Kind::Plain, old);
+    former.values.set(key!("kubernetes-version"), crate::kinds::Kind::Plain, old);
     former.write(root.path()).expect("written");
     assert_eq!(outcome(&restart, ""), format!("server --data-dir={data_dir}"));
+}
+
+#[test]
+fn a_file_of_each_dialect_is_validated_for_its_role_without_showing_secrets() {
+    let root = directory();
+    let path = root.path().join("config.yaml");
+    let k3s = format!("data-dir: {}\ndisable: [traefik]\n", root.path().display());
+    for (source, role, expected) in [
+        (format!("{k3s}token: sesame"), Role::Server, Ok("--token=(withheld)")),
+        (format!("{k3s}cluster-cidr: nonsense"), Role::Server, Err("cluster-cidr")),
+        (format!("{k3s}cluster-cidr: 10.0.0.0/8"), Role::Server, Err("overlaps")),
+        (format!("{HEAD}runtime: simulated"), Role::Up, Ok("coracle up --runtime=hollow")),
+        (format!("{HEAD}flags: {{vip: 10.0.0.9}}"), Role::Server, Ok("--vip=10.0.0.9")),
+        (format!("{HEAD}flags: {{level: api}}"), Role::Test, Ok("coracle run --level=api")),
+    ] {
+        assert_eq!(super::intended_role(&source, &path), Some(role), "{source}");
+        match (super::validate(role, &source, &path).map_err(|usage| usage.0), expected) {
+            (Ok(found), Ok(part)) | (Err(found), Err(part)) => assert_has(&found, &[part]),
+            (found, _) => panic!("{source}: {found:?}"),
+        }
+    }
+    assert_eq!(super::intended_role(KUBELET, &path), None, "kubeadm reads this file too");
+    assert_has(&super::validate(Role::Agent, KUBELET, &path).expect("valid"), &["--max-pods=7"]);
+}
+
+#[test]
+fn a_switch_that_is_off_overrides_the_defaults_of_k3s_and_kind() {
+    for (line, content, switch) in [
+        ("server --data-dir=DIR --config=f", "disable: [traefik]", "--local-path-class"),
+        ("up --config=f", KIND, "--isolated"),
+    ] {
+        assert_has(&outcome(line, content), &[switch]);
+        let found = outcome(&format!("{line} {switch}=false"), content);
+        assert!(!found.contains(switch) && !found.contains("refused"), "{found}");
+    }
 }

@@ -14,10 +14,8 @@ use super::flags::Flags;
 use super::kind;
 use super::native;
 use super::sources::Resolved;
-use crate::Role;
-#[cfg(feature = "node")]
-use crate::cluster::Settings;
 use crate::documents::decode_all;
+use crate::{Role, key, keys};
 
 const STANDARD_INPUT: &str = "-";
 
@@ -42,17 +40,12 @@ pub fn source(path: &Path) -> Result<String, Usage> {
     read.map_err(|error| Usage(base::error::chain(&error)))
 }
 
-fn label(path: &Path) -> String {
+pub(super) fn label(path: &Path) -> String {
     if path == Path::new(STANDARD_INPUT) {
         "standard input".to_owned()
     } else {
         path.display().to_string()
     }
-}
-
-/// True unless the text is kubeadm's, or is no YAML.
-pub fn is_cluster_file(source: &str) -> bool {
-    first(source).is_some_and(|first| !is_kubeadms(&first))
 }
 
 pub(super) fn is_cluster(source: &str) -> bool {
@@ -63,11 +56,11 @@ pub(super) fn is_of_kind(source: &str) -> bool {
     first(source).is_some_and(|first| text(&first, "apiVersion").starts_with("kind."))
 }
 
-fn first(source: &str) -> Option<Value> {
+pub(super) fn first(source: &str) -> Option<Value> {
     Some(decode_all(source).ok()?.into_iter().next()?.object)
 }
 
-fn is_kubeadms(document: &Value) -> bool {
+pub(super) fn is_kubeadms(document: &Value) -> bool {
     text(document, "kind").ends_with("Configuration")
         || text(document, "apiVersion").starts_with("kubeadm.")
 }
@@ -113,11 +106,11 @@ pub(super) fn translate(
         }
         if flags.role == Role::Test {
             named.iter().for_each(|_| flags.findings.ignore("name"));
-        } else if ["runtime", "container-runtime-endpoint"]
+        } else if keys!["runtime", "container-runtime-endpoint"]
             .iter()
-            .all(|name| flags.value(name).is_none())
+            .all(|name| flags.value(*name).is_none())
         {
-            flags.add("runtime", "runtime", "containers");
+            flags.add("runtime", key!("runtime"), "containers");
         }
     })?;
     (resolved.name, resolved.conventions, resolved.images) = (named, conventions, images);
@@ -143,32 +136,4 @@ fn only_document(source: &str) -> Result<Decoded, Refusals> {
 fn name(value: &Value, flags: &mut Flags) -> Option<String> {
     let name = flags.scalar("name", value).filter(|name| !name.is_empty())?;
     flags.findings.check("name", local::choice::parse_name(&name))
-}
-
-/// Makes the checks of a start that need no cluster, and prints the command that the file stands for.
-#[cfg(feature = "node")]
-pub fn validate(source: &str, path: &Path) -> anyhow::Result<()> {
-    let mut resolved = Resolved::default();
-    translate(source, path, Path::new("."), &mut resolved)?;
-    let folders =
-        resolved.fit(None).map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
-    resolved.warn();
-    let Resolved { name, record, .. } = resolved;
-    let mut checked = record.clone();
-    if !folders.is_empty() {
-        // A start makes them.
-        checked.values.0.retain(|name, _| !matches!(name.as_str(), "mount" | "registry-hosts-dir"));
-    }
-    let check = || {
-        let settings = Settings::of(&checked)?;
-        settings.parts.scheduler()?;
-        settings.preload.require_archives()?;
-        anyhow::Ok(settings.preload.manifests.read()?)
-    };
-    check().map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
-    let words =
-        name.map(|name| format!("--cluster={name}")).into_iter().chain(record.values.words());
-    let words: Vec<String> = words.map(|word| local::quote(&word)).collect();
-    println!("ok\ncoracle up {}", words.join(" "));
-    Ok(())
 }

@@ -11,8 +11,8 @@ use local::exit::Usage;
 use super::node_image;
 use super::sources::Resolved;
 use crate::kinds::Kind;
-use crate::kubernetes_version::{FLAG, KubernetesVersion};
-use crate::{Record, Role};
+use crate::kubernetes_version::KubernetesVersion;
+use crate::{Record, Role, key};
 
 impl Resolved {
     /// `former` is the data directory, if a cluster has run there.
@@ -29,7 +29,7 @@ impl Resolved {
         let version = given.or(implied).unwrap_or(Minor::NEWEST);
         // Without the flag, a cluster follows the releases of Coracle. Each start by an image has the same settings.
         if given.is_none() && version != Minor::NEWEST && !images.is_empty() {
-            self.record.values.set(FLAG, Kind::Plain, version);
+            self.record.values.set(key!("kubernetes-version"), Kind::Plain, version);
         }
         if let Some(warning) = node_image::mismatch(&images, version) {
             eprintln!("warning: {warning}");

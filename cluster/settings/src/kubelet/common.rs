@@ -6,30 +6,38 @@ use std::net::IpAddr;
 use kubelet_lite::ClusterDns;
 
 use super::resources::ResourceOptions;
+use crate::declaration::Declared;
 use crate::kinds::{Input, OptionalInput};
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 pub struct CommonOptions {
     /// Maximum number of pods on a node [default: 110]
     #[arg(long, value_name = "N")]
+    #[setting(scope = EachNode, topic = Nodes)]
     pub max_pods: Option<u32>,
     /// Address of the DNS server that pods use [default: that of the Service kube-system/kube-dns]
     #[arg(long, value_name = "IP")]
+    #[setting(scope = EachNode, topic = Network)]
     pub cluster_dns: Option<IpAddr>,
     /// DNS domain of Services and pods [default: the cluster's, or cluster.local]
     #[arg(long, value_name = "NAME", value_parser = domain)]
+    #[setting(scope = EachNode, topic = Network)]
     pub cluster_domain: Option<String>,
     /// Resolver configuration that pods inherit [default: the host's]
     #[arg(long, value_name = "FILE", value_parser = existing)]
+    #[setting(scope = EachNode, topic = Network)]
     pub resolv_conf: Option<Input>,
     /// Manifest, or directory of manifests, of static pods
     #[arg(long, value_name = "FILE|DIR", value_parser = |text: &str| std::path::absolute(text).map(OptionalInput))]
+    #[setting(scope = FirstNode, topic = Nodes)]
     pub pod_manifest_path: Option<OptionalInput>,
     /// Further sysctls that pods may set, by name or by a prefix with *: net.core.somaxconn,kernel.msg*
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    #[setting(scope = EachNode, topic = Nodes)]
     pub allowed_unsafe_sysctls: Vec<kubelet_lite::pod::sysctl::Pattern>,
     /// Time for which a released local volume is kept for `coracle undo`, 0 for none
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = crate::flags::age_or_zero)]
+    #[setting(scope = EachNode, topic = Nodes)]
     pub volume_bin_max_age: std::time::Duration,
     #[command(flatten)]
     pub resources: ResourceOptions,

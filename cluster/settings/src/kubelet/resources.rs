@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use kubelet_lite::eviction::{self, Amount, Signal, Threshold};
 use kubelet_lite::node::machine::Capacity;
 use kubelet_lite::pod::types::CRITICAL_PRIORITY;
 use kubelet_lite::{KubeletConfig, shutdown};
 use local::exit::Usage;
 use objects::quantity::Quantity;
+
+use crate::declaration::Declared;
 
 const SYSTEM_BUS: &str = "/run/dbus/system_bus_socket";
 
@@ -21,7 +24,8 @@ enum Resource {
     Pids,
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Nodes)]
 pub struct ResourceOptions {
     /// Resources that are kept from pods: cpu=500m,memory=1Gi,ephemeral-storage=1Gi,pid=1000 [default: 10% of
     /// process ids, and on servers and agents 33% of memory up to 512Mi]
@@ -124,8 +128,10 @@ impl ResourceOptions {
         let periods = [self.shutdown_grace_period, self.shutdown_grace_period_critical_pods];
         let stages: BTreeMap<_, _> =
             match periods.map(|time| time.as_secs().try_into().unwrap_or(u32::MAX)) {
-                [0, _] => self.shutdown_grace_period_by_pod_priority.iter().copied().collect(),
-                [whole, critical] => [(0, whole - critical), (CRITICAL_PRIORITY, critical)].into(),
+                [0, _] => self.shutdown_grace_period_by_pod_priority.iter().copied().collect_map(),
+                [whole, critical] => {
+                    [(0, whole - critical), (CRITICAL_PRIORITY, critical)].into_iter().collect_map()
+                }
             };
         let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_default();
         let bus = address.split([',', ';']).find_map(|part| part.strip_prefix("unix:path="));

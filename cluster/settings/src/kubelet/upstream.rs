@@ -122,7 +122,7 @@ fn sort(arguments: Vec<OsString>) -> Result<Sorted, Usage> {
             setting.argument(&format!("--{name}"), &value.to_string_lossy(), &mut findings);
         } else {
             let runtime = inline.or(arguments.peek().and_then(|next| next.to_str()));
-            if name == "runtime" && matches!(runtime, Some("containers" | "hollow")) {
+            if name == "runtime" && matches!(runtime, Some("containers" | "hollow" | "simulated")) {
                 // kubeadm always writes one.
                 given.push("container-runtime-endpoint".to_owned());
             }

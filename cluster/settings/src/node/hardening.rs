@@ -10,6 +10,8 @@ use container_runtime::containers::MAX_PIDS;
 use kubelet_lite::pod::policy::Policy;
 use local::exit::Usage;
 
+use crate::declaration::Declared;
+
 /// The values that upstream's kubelet sets, or with `--protect-kernel-defaults` insists on.
 const KERNEL_SETTINGS: [(&str, &str); 6] = [
     ("vm.overcommit_memory", "1"),
@@ -20,7 +22,8 @@ const KERNEL_SETTINGS: [(&str, &str); 6] = [
     ("kernel.keys.root_maxbytes", "25000000"),
 ];
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Nodes)]
 pub struct HardeningOptions {
     /// Maximum number of processes and threads in a pod, -1 for no limit [default: -1]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = value_parser!(i64).range(-1..=MAX_PIDS))]

@@ -8,6 +8,7 @@ use local::exit::Usage;
 use objects::quantity::Quantity;
 use rustix::fs::{Access, access};
 
+use crate::declaration::Declared;
 use crate::kinds::Output;
 
 const SYSTEM: &str = "/var/log";
@@ -15,14 +16,17 @@ pub const PODS: &str = "/var/log/pods";
 const LINKS: &str = "/var/log/containers";
 const NONE: &str = "none";
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Nodes)]
 pub struct PodLogOptions {
     /// Directory of pods' log files; `none` keeps them in the data directory [default: /var/log/pods for
     /// root, else none]
     #[arg(long, value_name = "DIR", env = "CORACLE_POD_LOGS_DIR", value_parser = directory)]
+    #[setting(node_path)]
     pod_logs_dir: Option<Output>,
     /// Directory of the links to these files, or `none` [default: /var/log/containers for root, else none]
     #[arg(long, value_name = "DIR", value_parser = directory)]
+    #[setting(node_path)]
     container_logs_dir: Option<Output>,
     /// Size at which a container's log file is rotated
     #[arg(long, value_name = "SIZE", default_value = "10Mi", value_parser = file_bytes)]

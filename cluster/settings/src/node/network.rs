@@ -7,15 +7,18 @@ use controller_manager::PodRanges;
 use ipnet::{Ipv4Net, Ipv6Net};
 use network::overlay::SubnetEnv;
 
+use crate::declaration::Declared;
 use crate::kinds::{Directory, Input, Output, owned};
 
 pub const CNI_CONFIGS: &str = "/etc/cni/net.d";
 
 /// Flags of `up` and `kubelet`.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(topic = Network)]
 pub struct NetworkOptions {
     /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = CNI_CONFIGS)]
+    #[setting(scope = EachNode, node_path)]
     pub cni_conf_dir: Option<Directory>,
     /// Directories of CNI plugins, separated by commas
     #[arg(
@@ -25,24 +28,31 @@ pub struct NetworkOptions {
         default_value = "/opt/cni/bin,/usr/lib/cni",
         requires = "cni_conf_dir"
     )]
+    #[setting(scope = EachNode, node_path)]
     cni_bin_dir: Vec<Directory>,
     /// Use the built-in network until a plug-in's configuration appears in DIR, and then that
     #[arg(long, value_name = "DIR")]
+    #[setting(scope = EachNode, node_path)]
     pub cni_watch_dir: Option<Directory>,
     /// Addresses at which the node is reached from outside of its NAT; WireGuard's peers use the first of IPv4
     #[arg(long, value_name = "IPS", value_delimiter = ',', value_parser = crate::flags::unicast)]
+    #[setting(scope = FirstNode)]
     pub node_external_ip: Vec<IpAddr>,
     /// Interface for the pod network between hosts, and of the node's address [default: the one with that address]
     #[arg(long, value_name = "NAME")]
+    #[setting(scope = FirstNode)]
     pub flannel_iface: Option<String>,
     /// File that records the node's pod CIDR once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
+    #[setting(scope = EachNode, node_path)]
     pub subnet_file: Output,
     /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
+    #[setting(scope = EachNode)]
     pub bgp_password_file: Option<Input>,
     /// Add no rules for pods to the firewalls of Docker, ufw, firewalld and others
     #[arg(long)]
+    #[setting(scope = EachNode)]
     pub no_firewall_rules: bool,
 }
 

@@ -8,16 +8,18 @@ use anyhow::Context;
 use clap::ArgAction;
 
 use super::runtime::RuntimeOptions;
+use crate::declaration::Declared;
 
 /// Above the threads of large Java programs, and an eighth of the kernel's least default `pid_max`.
 const POD_PIDS: i64 = 4096;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, Declared)]
 pub struct Preset {
     /// Turn on the settings of the CIS Kubernetes Benchmark; a flag that is given keeps its value
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = false, default_missing_value = "true", action = ArgAction::Set)]
+    #[setting(scope = EachNode, topic = Admission, common(Server, Agent))]
     pub hardened: bool,
 }
 

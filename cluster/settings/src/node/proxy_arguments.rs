@@ -3,10 +3,13 @@
 use proxy::config::{Config, FIELDS};
 use tokio::sync::watch;
 
-#[derive(Clone, Debug, clap::Args)]
+use crate::declaration::Declared;
+
+#[derive(Clone, Debug, Declared)]
 pub struct ProxyArguments {
     /// A flag of `coracle proxy` for the built-in proxy, which overrides the ConfigMap kube-proxy; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = setting, allow_hyphen_values = true, conflicts_with = "no_proxy")]
+    #[setting(scope = EachNode, topic = Network, adds_to_file)]
     kube_proxy_arg: Vec<(usize, String)>,
 }
 

@@ -5,9 +5,11 @@ use kubelet_lite::RuntimeKind;
 use kubelet_lite::pod::credentials::{NodeCredentials, ProviderConfig, Providers};
 use local::exit::Usage;
 
+use crate::declaration::Declared;
 use crate::kinds::{Directory, Input, OptionalInput, owned};
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Images)]
 pub struct RegistryOptions {
     /// Mirrors, TLS and credentials of registries, in k3s's format [default: /etc/rancher/k3s/registries.yaml]
     #[arg(long, value_name = "FILE")]

@@ -7,11 +7,13 @@ use anyhow::Context;
 use apiserver::access::{Audit, LogFile, Rotation};
 use local::exit::Usage;
 
+use crate::declaration::Declared;
 use crate::kinds::{Input, Output};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Audit)]
 pub struct AuditOptions {
     /// Audit policy: the requests that are recorded
     #[arg(long, value_name = "FILE")]

@@ -12,11 +12,13 @@ use serde_json::{Value, json};
 
 use super::authorization::WEBHOOK_TIMEOUT;
 use crate::api::contradiction;
+use crate::declaration::Declared;
 use crate::flags::duration_or_zero;
 use crate::kinds::Input;
 use crate::moved::Moved;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Access)]
 pub struct AuthenticationOptions {
     /// AuthenticationConfiguration: OpenID Connect providers, and paths for anonymous requests
     #[arg(long, value_name = "FILE", conflicts_with = "OidcOptions")]
@@ -52,8 +54,9 @@ pub struct AuthenticationOptions {
     api_audiences: Vec<String>,
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 #[group(requires_all = ["oidc_issuer_url", "oidc_client_id"])]
+#[setting(scope = EachNode, topic = Access)]
 struct OidcOptions {
     /// OpenID Connect provider whose ID tokens are accepted
     #[arg(long, value_name = "URL", hide_short_help = true)]

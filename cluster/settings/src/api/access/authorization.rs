@@ -8,13 +8,15 @@ use apiserver::access::{Access, AuthorizationWebhook, Mode, ReviewSettings, read
 use local::exit::Usage;
 
 use crate::api::contradiction;
+use crate::declaration::Declared;
 use crate::flags::duration_or_zero;
 use crate::kinds::Input;
 
 /// Time limit of a webhook that flags describe, as upstream.
 pub const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
+#[setting(scope = EachNode, topic = Access)]
 pub struct AuthorizationOptions {
     /// Authorizers in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny [default: Node,RBAC]
     #[arg(long, value_name = "MODES", value_delimiter = ',')]

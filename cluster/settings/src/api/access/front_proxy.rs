@@ -7,8 +7,11 @@ use apiserver::access::{Authentication, AuthorityFile, FrontProxy};
 use axum::http::HeaderName;
 use certs::Authorities;
 
-#[derive(Clone, Debug, clap::Args)]
+use crate::declaration::Declared;
+
+#[derive(Clone, Debug, Declared)]
 #[group(requires = "requestheader_client_ca_file")]
+#[setting(scope = EachNode, topic = Access)]
 pub struct FrontProxyOptions {
     /// CA certificates that verify proxies that name the user in headers
     #[arg(long, value_name = "FILE")]

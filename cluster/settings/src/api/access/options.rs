@@ -12,6 +12,7 @@ use super::audit::AuditOptions;
 use super::authentication::AuthenticationOptions;
 use super::authorization::AuthorizationOptions;
 use super::front_proxy;
+use crate::declaration::Declared;
 use crate::kinds::Input;
 use crate::moved::Moved;
 
@@ -23,8 +24,9 @@ const HARDENED_ANONYMOUS: [&str; 4] =
     ["/healthz", "/livez", "/readyz", "/api/v1/namespaces/kube-public/configmaps/cluster-info"];
 
 /// To be flattened last: its heading in the help holds for all flags that follow.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Declared)]
 #[command(next_help_heading = "Security")]
+#[setting(scope = EachNode)]
 pub struct AccessOptions {
     #[command(flatten)]
     authentication: Box<AuthenticationOptions>,
@@ -34,20 +36,25 @@ pub struct AccessOptions {
     pub audit: Box<AuditOptions>,
     /// EncryptionConfiguration: the resources that are encrypted in the store, and their keys
     #[arg(long, value_name = "FILE")]
+    #[setting(topic = Admission)]
     pub encryption_provider_config: Option<Input>,
     /// Read the EncryptionConfiguration again when it changes
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
     #[arg(default_value = "false", default_missing_value = "true")]
+    #[setting(topic = Admission)]
     encryption_provider_config_automatic_reload: bool,
     /// Queue requests by FlowSchemas; without it their number is not limited
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
     #[arg(default_value = "true", default_missing_value = "true")]
+    #[setting(topic = ControlPlane)]
     enable_priority_and_fairness: bool,
     /// Concurrent requests that the priority levels share [default: 400]
     #[arg(long, value_name = "N", hide_short_help = true)]
+    #[setting(topic = ControlPlane)]
     max_requests_inflight: Option<u32>,
     /// Added to --max-requests-inflight [default: 200]
     #[arg(long, value_name = "N", hide_short_help = true)]
+    #[setting(topic = ControlPlane)]
     max_mutating_requests_inflight: Option<u32>,
     #[arg(skip)]
     is_hardened: bool,

@@ -5,34 +5,42 @@ use std::path::{Path, PathBuf};
 use super::keys::Keys;
 use super::{CONFIG, DATA_DIR};
 use crate::cluster_file::Flags;
-use crate::{Record, Role, Values};
+use crate::{Key, Record, Role, Values, key};
 
 const FIELD: &str = "k3s's default";
-const RANGES: [(&str, &str); 2] =
-    [("cluster-cidr", "10.42.0.0/16"), ("service-cluster-ip-range", "10.43.0.0/16")];
+const RANGES: [(Key, &str); 2] =
+    [(key!("cluster-cidr"), "10.42.0.0/16"), (key!("service-cluster-ip-range"), "10.43.0.0/16")];
 
 pub(super) fn add(keys: &Keys, flags: &mut Flags) {
     add_ranges(flags);
     add_kubeconfig(keys, flags);
     judge_disabled(keys, flags);
     if keys.disables("local-storage") {
-        flags.add_own(keys.field("disable"), "no-local-volumes", "true");
+        flags.add_own(keys.field("disable"), key!("no-local-volumes"), "true");
     }
     let is_real = is_real_host(flags);
     for (name, is_wanted) in [
-        ("ingress", is_real && !keys.disables("traefik")),
+        (key!("ingress"), is_real && !keys.disables("traefik")),
         (
-            "load-balancer-on-nodes",
-            is_real && !keys.disables("servicelb") && !flags.has("load-balancer-pool"),
+            key!("load-balancer-on-nodes"),
+            is_real && !keys.disables("servicelb") && !flags.has(key!("load-balancer-pool")),
         ),
-        ("local-path-class", !flags.has("no-local-volumes")),
-        ("no-helm-charts", keys.is_on("disable-helm-controller") && !flags.has("helm-charts")),
-        ("helm-charts", !keys.is_on("disable-helm-controller") && !flags.has("no-helm-charts")),
+        (key!("local-path-class"), !flags.has(key!("no-local-volumes"))),
+        (
+            key!("no-helm-charts"),
+            keys.is_on("disable-helm-controller") && !flags.has(key!("helm-charts")),
+        ),
+        (
+            key!("helm-charts"),
+            !keys.is_on("disable-helm-controller") && !flags.has(key!("no-helm-charts")),
+        ),
     ] {
-        flags.add_own(FIELD, name, &is_wanted.to_string());
+        if is_wanted {
+            flags.add_own(FIELD, name, "true");
+        }
     }
     if let Some(directory) = keys.get("data-dir").or(is_of_host(flags).then_some(DATA_DIR)) {
-        flags.add_own(FIELD, "manifests", &format!("{directory}/server/manifests"));
+        flags.add_own(FIELD, key!("manifests"), &format!("{directory}/server/manifests"));
     }
 }
 
@@ -47,15 +55,15 @@ fn is_of_host(flags: &Flags) -> bool {
 
 /// True if pods run, and the server may use the host's ports.
 pub(super) fn is_real_host(flags: &Flags) -> bool {
-    is_root() && !matches!(flags.value("runtime"), Some("hollow" | "none"))
+    is_root() && !matches!(flags.value(key!("runtime")), Some("hollow" | "none"))
 }
 
 pub(super) fn data_dir(flags: &Flags) -> PathBuf {
     let mut values = Values::default();
     flags
-        .value("data-dir")
+        .value(key!("data-dir"))
         .iter()
-        .for_each(|path| values.set("data-dir", crate::kinds::Kind::Directory, path));
+        .for_each(|path| values.set(key!("data-dir"), crate::kinds::Kind::Directory, path));
     Record { role: Role::Server, values }.data_dir().unwrap_or_default()
 }
 
@@ -65,7 +73,8 @@ fn add_ranges(flags: &mut Flags) {
     let former =
         Record::last_written(&path).filter(|_| local::data_dir::node_name(&path).is_some());
     for (name, usual) in RANGES {
-        let is_open = !flags.has(name) && (name != "cluster-cidr" || !flags.has("server"));
+        let is_open =
+            !flags.has(name) && (name != key!("cluster-cidr") || !flags.has(key!("server")));
         let range = former.as_ref().map_or(Some(usual), |former| former.values.get(name));
         range.iter().filter(|_| is_open).for_each(|range| flags.add_own(FIELD, name, range));
     }
@@ -73,7 +82,7 @@ fn add_ranges(flags: &mut Flags) {
 
 /// Only the host's own cluster takes k3s's place.
 fn add_kubeconfig(keys: &Keys, flags: &mut Flags) {
-    if flags.has("write-kubeconfig") {
+    if flags.has(key!("write-kubeconfig")) {
         return;
     }
     let is_moved = keys.file.as_deref() == Some(Path::new(CONFIG))
@@ -81,10 +90,11 @@ fn add_kubeconfig(keys: &Keys, flags: &mut Flags) {
     if is_of_host(flags) || is_root() && is_moved {
         flags.add_own(
             FIELD,
-            "write-kubeconfig",
+            key!("write-kubeconfig"),
             &Path::new(CONFIG).with_file_name("k3s.yaml").to_string_lossy(),
         );
-    } else if flags.has("write-kubeconfig-mode") || flags.has("write-kubeconfig-group") {
+    } else if flags.has(key!("write-kubeconfig-mode")) || flags.has(key!("write-kubeconfig-group"))
+    {
         flags.remarks.push("write-kubeconfig-mode and -group: other users cannot enter the data directory; name a file for them with write-kubeconfig".to_owned());
     }
 }

@@ -9,7 +9,7 @@ use super::table;
 use super::translation::{add_keys, translate};
 use crate::cluster_file::Resolved;
 use crate::kinds::Kind;
-use crate::{Role, Values};
+use crate::{Key, Role, Values, key, keys};
 
 const FILE_VARIABLE: &str = "K3S_CONFIG_FILE";
 
@@ -23,13 +23,13 @@ pub struct Dialect {
 impl Dialect {
     /// Takes the flags that only k3s has.
     pub fn take(role: Role, given: &mut Values) -> Self {
-        let is_cni = given.get("flannel-backend") == Some("none");
+        let is_cni = given.get(key!("flannel-backend")) == Some("none");
         let is_taken =
-            |name: &&str| table::is_spelling(name) || is_cni && *name == "flannel-backend";
-        let names = Vec::from_iter(given.names().filter(is_taken).map(str::to_owned));
+            |key: &Key| table::is_spelling(key.name()) || is_cni && *key == key!("flannel-backend");
+        let names = Vec::from_iter(given.names().filter(is_taken).map(|key| key.to_string()));
         let flags = names.into_iter().flat_map(|name| {
             given
-                .take(&name)
+                .take(Key::unchecked(&name))
                 .unwrap_or_default()
                 .into_iter()
                 .map(move |value| (name.clone(), value))
@@ -76,7 +76,7 @@ impl Dialect {
         self.keys.add_below(variables);
         // A name on the command line must not cost those of the file.
         if self.keys.has("tls-san") {
-            let names = resolved.record.values.take("tls-san").unwrap_or_default();
+            let names = resolved.record.values.take(key!("tls-san")).unwrap_or_default();
             self.keys.add_below(Keys::of_flags(
                 names.into_iter().map(|name| ("tls-san".to_owned(), name)),
             ));
@@ -89,12 +89,13 @@ impl Dialect {
         }
         if has_directory {
             let mut implied = resolved.record.values.clone();
-            implied.retain(|name| ["data-dir", "manifests", "write-kubeconfig"].contains(&name));
+            implied
+                .retain(|name| keys!["data-dir", "manifests", "write-kubeconfig"].contains(&name));
             resolved.of_variables.overlay(implied);
         }
         self.of_variable
             .iter()
-            .for_each(|file| resolved.of_variables.set("config", Kind::Input, file));
+            .for_each(|file| resolved.of_variables.set(key!("config"), Kind::Input, file));
         Ok(())
     }
 
@@ -106,7 +107,7 @@ impl Dialect {
         let has_run = directory.is_ok_and(|path| {
             local::data_dir::is_server(&path) || local::data_dir::is_agent(&path)
         });
-        let is_open = |key: &str| !values.has(key) && !self.keys.has(key);
+        let is_open = |key: &str| !values.has(Key::unchecked(key)) && !self.keys.has(key);
         variables.retain(|key| match key {
             _ if !is_spoken && (has_run || key == "data-dir" || table::is_spelling(key)) => false,
             "token" | "token-file" => is_open("token") && is_open("token-file"),

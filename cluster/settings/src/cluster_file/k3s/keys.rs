@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use base::order::{CollectOrdered, Order};
 use findings::{Findings, Refusals};
 use objects::decode::Decoded;
 use serde_json::Value;
@@ -80,7 +81,7 @@ impl Keys {
         names.retain(|name| {
             [".yaml", ".yml"].iter().any(|ending| name.to_lowercase().ends_with(ending))
         });
-        names.sort();
+        names.order();
         for path in names.iter().map(|name| folder.join(name)) {
             let text = base::textfile::read(&path).map_err(|error| base::error::chain(&error));
             let text = findings.check("", text).unwrap_or_default();
@@ -139,7 +140,7 @@ impl Keys {
             let value = read(name).filter(|value| !value.is_empty())?;
             Some(((*key).to_owned(), ((*name).to_owned(), vec![value])))
         });
-        Self { all: found.collect(), ..Self::default() }
+        Self { all: found.collect_map(), ..Self::default() }
     }
 
     /// Adds the keys that are still open. As in k3s, lists add up.

@@ -3,13 +3,14 @@
 use clap::{Arg, ArgAction, Command};
 
 use crate::kinds::Secret;
+use crate::{Key, key};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
     /// Coracle's flag has the same name.
     Same,
     /// Coracle's flag has this name.
-    As(&'static str),
+    As(Key<'static>),
     /// It is read together with other keys.
     Combined,
     /// It changes nothing that a user would miss.
@@ -36,12 +37,12 @@ const TAILSCALE: &str = "join the VPN yourself, and name its interface with flan
 /// The keys that Coracle's own flags lack. A name that ends in `?` is a switch, and one that ends in `!` a secret.
 #[rustfmt::skip]
 const OWN: [(&str, Rule); 21] = [
-    ("default-local-storage-path", As("volumes-dir")),
-    ("disable-kube-proxy?", As("no-proxy")),
-    ("disable-scheduler?", As("no-scheduler")),
-    ("disable-controller-manager?", As("no-controller-manager")),
-    ("https-listen-port", As("secure-port")),
-    ("secrets-encryption?", As("encrypt-secrets")),
+    ("default-local-storage-path", As(key!("volumes-dir"))),
+    ("disable-kube-proxy?", As(key!("no-proxy"))),
+    ("disable-scheduler?", As(key!("no-scheduler"))),
+    ("disable-controller-manager?", As(key!("no-controller-manager"))),
+    ("https-listen-port", As(key!("secure-port"))),
+    ("secrets-encryption?", As(key!("encrypt-secrets"))),
     ("cluster-init? datastore-cafile datastore-certfile datastore-endpoint! datastore-keyfile debug? disable \
         disable-agent? disable-helm-controller? disable-network-policy? etcd-arg etcd-disable-snapshots? etcd-s3? \
         etcd-s3-access-key! etcd-s3-bucket etcd-s3-endpoint etcd-s3-folder etcd-s3-insecure? etcd-s3-region \

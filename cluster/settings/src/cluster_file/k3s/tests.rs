@@ -2,7 +2,7 @@ use std::path::Path;
 
 use super::table::{self, Rule};
 use crate::cluster_file::{Resolved, resolve};
-use crate::{Role, Values};
+use crate::{Role, Values, key};
 
 /// The settings of a simulated host with these files and flags.
 fn read(role: Role, files: &[(&str, &str)], flags: &[&str]) -> Result<Resolved, String> {
@@ -86,12 +86,12 @@ fn lists_of_flags_and_file_add_up() {
         .record
         .values;
     assert!(
-        all.words().contains(&"--tls-san=b,a".to_owned()) && all.has("no-local-volumes"),
+        all.words().contains(&"--tls-san=b,a".to_owned()) && all.has(key!("no-local-volumes")),
         "{:?}",
         all.words()
     );
     // The host's folder of manifests is not for a second cluster.
-    assert!(!all.has("manifests"));
+    assert!(!all.has(key!("manifests")));
 }
 
 #[test]
@@ -135,8 +135,9 @@ fn all_refusals_come_at_once_and_quote_no_secret() {
 
 #[test]
 fn only_its_own_spellings_bring_its_defaults() {
-    let has_defaults =
-        |flags| read(Role::Server, &[], flags).expect("valid").record.values.has("helm-charts");
+    let has_defaults = |flags| {
+        read(Role::Server, &[], flags).expect("valid").record.values.has(key!("helm-charts"))
+    };
     assert!(
         has_defaults(&["--k3s-defaults"])
             && has_defaults(&["--cluster-init"])
@@ -149,7 +150,7 @@ fn only_its_own_spellings_bring_its_defaults() {
 fn every_key_leads_to_a_flag_that_exists() {
     let command = Role::Server.command();
     for key in table::names() {
-        let name = if let Some(Rule::As(name)) = table::rule(key) { name } else { key };
+        let name = if let Some(Rule::As(name)) = table::rule(key) { name.name() } else { key };
         assert!(crate::flags::find(&command, name).is_some(), "{key}");
     }
     assert!(!super::is_its_file("kind: Cluster\ntoken: a", Path::new("a")));

@@ -3,23 +3,30 @@
 use super::keys::Keys;
 use super::table::{self, Rule};
 use super::{backups, defaults};
-use crate::Role;
 use crate::cluster_file::{Flags, Part};
 use crate::flags::name_and_value;
 use crate::node::network::CNI_CONFIGS;
+use crate::{Key, Role, key};
 
 /// Of the keys that are read together, those that mean something to an agent.
 const OF_AGENTS: [&str; 3] = ["data-dir", "debug", "flannel-backend"];
+
+/// k3s's keys for the TLS files of an external etcd, with their settings.
+pub const DATASTORE_FILES: [(&str, Key); 3] = [
+    ("datastore-cafile", key!("etcd-cafile")),
+    ("datastore-certfile", key!("etcd-certfile")),
+    ("datastore-keyfile", key!("etcd-keyfile")),
+];
 
 /// Adds the keys, and what a k3s host has without them.
 pub fn translate(keys: &Keys, flags: &mut Flags) {
     add_keys(keys, flags);
     // k3s's own files stay as they are, for the way back.
     if let Some(directory) = keys.get("data-dir") {
-        flags.add_own(keys.field("data-dir"), "data-dir", &format!("{directory}/coracle"));
+        flags.add_own(keys.field("data-dir"), key!("data-dir"), &format!("{directory}/coracle"));
     }
     if keys.is_on("debug") {
-        flags.add_own(keys.field("debug"), "log-level", "debug");
+        flags.add_own(keys.field("debug"), key!("log-level"), "debug");
     }
     add_network(keys, flags);
     if flags.role == Role::Server {
@@ -67,11 +74,11 @@ fn add_same(keys: &Keys, key: &str, value: &str, flags: &mut Flags) {
     match key {
         // A dual-stack node finds its second address on the interface of the first.
         "node-ip" | "cluster-dns" => {
-            flags.add(field, key, value.split(',').next().unwrap_or(value))
+            flags.add(field, Key::unchecked(key), value.split(',').next().unwrap_or(value))
         }
         // k3s advertises the external address; here agents learn it from the server.
         "advertise-address" if keys.has("node-ip") => {
-            flags.add(field, "tls-san", value);
+            flags.add(field, key!("tls-san"), value);
             if keys
                 .values("node-ip")
                 .iter()
@@ -83,15 +90,15 @@ fn add_same(keys: &Keys, key: &str, value: &str, flags: &mut Flags) {
         }
         "advertise-address" if keys.values("node-external-ip").iter().any(|own| own == value) => {}
         "token-file" if keys.get("token").is_some() => flags.findings.ignore(field),
-        _ => flags.add(field, key, value),
+        _ => flags.add(field, Key::unchecked(key), value),
     }
 }
 
 fn add_network(keys: &Keys, flags: &mut Flags) {
     let field = keys.field("flannel-backend");
     match keys.get("flannel-backend") {
-        Some("none") => flags.add_own(field, "cni-conf-dir", CNI_CONFIGS),
-        Some(backend) => flags.add_own(field, "flannel-backend", backend),
+        Some("none") => flags.add_own(field, key!("cni-conf-dir"), CNI_CONFIGS),
+        Some(backend) => flags.add_own(field, key!("flannel-backend"), backend),
         None => {}
     }
     if flags.role != Role::Server {
@@ -102,13 +109,13 @@ fn add_network(keys: &Keys, flags: &mut Flags) {
             "{field}: agents do not learn it from a server; start them with --cni-conf-dir"
         ));
     }
-    if keys.is_on("disable-network-policy") && !flags.has("cni-conf-dir") {
+    if keys.is_on("disable-network-policy") && !flags.has(key!("cni-conf-dir")) {
         let reason = "NetworkPolicies are always enforced; delete those that should not count, and leave the key out";
         flags.findings.refuse(keys.field("disable-network-policy"), reason);
     }
     let is_wireguard =
-        flags.value("flannel-backend").is_some_and(|name| name.starts_with("wireguard"));
-    if is_wireguard && flags.has("node-external-ip") && !keys.is_on("flannel-external-ip") {
+        flags.value(key!("flannel-backend")).is_some_and(|name| name.starts_with("wireguard"));
+    if is_wireguard && flags.has(key!("node-external-ip")) && !keys.is_on("flannel-external-ip") {
         flags.remarks.push(format!(
             "{field}: WireGuard's peers use node-external-ip, as with flannel-external-ip"
         ));
@@ -126,7 +133,7 @@ fn add_store(keys: &Keys, flags: &mut Flags) {
         flags.remarks.push(format!("{field}: it holds for this host; give agents --volumes-dir"));
     }
     if keys.is_on("disable-agent") {
-        flags.add_own(keys.field("disable-agent"), "runtime", "none");
+        flags.add_own(keys.field("disable-agent"), key!("runtime"), "none");
     }
     for (name, value) in keys.values("etcd-arg").iter().map(|text| name_and_value(text)) {
         let field = format!("{} {name}", keys.field("etcd-arg"));
@@ -137,10 +144,9 @@ fn add_store(keys: &Keys, flags: &mut Flags) {
         None => {}
         // A refusal by the flag's parser would quote the password.
         Some(urls) if urls.starts_with("http") && !urls.contains('@') => {
-            flags.add_own(field, "etcd-servers", urls);
-            for ending in ["cafile", "certfile", "keyfile"] {
-                let key = format!("datastore-{ending}");
-                keys.get(&key).iter().for_each(|file| flags.add_own(keys.field(&key), &format!("etcd-{ending}"), file));
+            flags.add_own(field, key!("etcd-servers"), urls);
+            for (key, setting) in DATASTORE_FILES {
+                keys.get(key).iter().for_each(|file| flags.add_own(keys.field(key), setting, file));
             }
         }
         Some(_) => flags.findings.refuse(

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use base::order::Order;
 use findings::LetterCase;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::kubeadm::{JsonPatch, Patches};
 use super::{containerd, gates};
-use crate::Role;
 use crate::cluster_file::flags::Flags;
 use crate::cluster_file::node_image;
 use crate::cluster_file::parts::Part;
+use crate::{Role, key};
 
 pub const API_VERSION: &str = "kind.x-k8s.io/v1alpha4";
 
@@ -121,9 +122,9 @@ pub fn translate(document: &Value, flags: &mut Flags) {
     let nodes = numbered(&cluster.nodes, flags);
     let (count, mounts) = (nodes.len(), &nodes[0].1.extra_mounts[..]);
     let control_planes = nodes.iter().filter(|(_, node)| node.role != "worker").count();
-    flags.add("nodes", "nodes", &count.to_string());
+    flags.add("nodes", key!("nodes"), &count.to_string());
     for number in 1..=control_planes {
-        flags.add("nodes", "node-label", &format!("{CONTROL_PLANE}=@{number}"));
+        flags.add("nodes", key!("node-label"), &format!("{CONTROL_PLANE}=@{number}"));
     }
     cluster.networking.translate(flags);
     for (gate, is_on) in &cluster.feature_gates {
@@ -147,13 +148,14 @@ pub fn translate(document: &Value, flags: &mut Flags) {
     }
     let with_own_taints = patches.finish();
     // A flag may have left no worker.
-    if flags.value("nodes").and_then(|nodes| nodes.parse().ok()) > Some(control_planes) {
+    if flags.value(key!("nodes")).and_then(|nodes| nodes.parse().ok()) > Some(control_planes) {
         let tainted = (1..=control_planes).filter(|number| !with_own_taints.contains(number));
-        let taint = |number| format!("--node-taint={CONTROL_PLANE}:NoSchedule@{number}");
+        let taint =
+            |number| key!("node-taint").flag(format!("{CONTROL_PLANE}:NoSchedule@{number}"));
         flags.conventions.flags.extend(tainted.map(taint));
     }
     if control_planes > 1 {
-        flags.conventions.flags.push(format!("--control-planes={control_planes}"));
+        flags.conventions.flags.push(key!("control-planes").flag(control_planes));
         flags.conventions.need_of_isolation = Some(
             "nodes: several control planes need a new cluster with isolated nodes; write worker, or use `coracle server` on several hosts",
         );
@@ -170,7 +172,7 @@ pub fn translate(document: &Value, flags: &mut Flags) {
 /// The nodes with their indexes in the file, the control planes first.
 fn numbered<'a>(nodes: &'a [Node], flags: &mut Flags) -> Vec<(usize, &'a Node)> {
     let mut all: Vec<(usize, &Node)> = nodes.iter().enumerate().collect();
-    all.sort_by_key(|(_, node)| node.role == "worker");
+    all.order_by_key(|(_, node)| node.role == "worker");
     for (at, (index, node)) in all.iter().enumerate() {
         let reason = match (at, node.role.as_str()) {
             (0, "" | "control-plane") | (1.., "worker") => continue,
@@ -195,7 +197,7 @@ impl Node {
         for (key, value) in &self.labels {
             let field = format!("{place}labels.{key}");
             if let Some(value) = flags.scalar(&field, value) {
-                flags.add(&field, "node-label", &format!("{key}={value}@{number}"));
+                flags.add(&field, key!("node-label"), &format!("{key}={value}@{number}"));
             }
         }
         for (index, port) in self.extra_port_mappings.iter().enumerate() {
@@ -221,7 +223,7 @@ impl PortMapping {
         let protocol = protocol.as_deref().filter(|name| !name.is_empty()).unwrap_or("tcp");
         let protocol = protocol.to_ascii_lowercase();
         let port = format!("{address}:{host_port}:{container_port}/{protocol}@{number}");
-        flags.add(field, "publish", &port);
+        flags.add(field, key!("publish"), &port);
     }
 }
 
@@ -236,7 +238,7 @@ impl Mount {
             flags.findings.ignore(format!("{field}.selinuxRelabel"));
         }
         if place == Path::new(containerd::HOSTS_DIRECTORY) {
-            return flags.add(field, "registry-hosts-dir", host_path);
+            return flags.add(field, key!("registry-hosts-dir"), host_path);
         }
         if OF_PROGRAMS.iter().any(|directory| place.starts_with(directory)) {
             let remark = format!(
@@ -245,7 +247,7 @@ impl Mount {
             flags.remarks.extend((!flags.remarks.contains(&remark)).then_some(remark));
         }
         let mode = if self.read_only { ":ro" } else { "" };
-        flags.add(field, "mount", &format!("{host_path}:{container_path}{mode}@{number}"));
+        flags.add(field, key!("mount"), &format!("{host_path}:{container_path}{mode}@{number}"));
     }
 }
 
@@ -263,12 +265,12 @@ impl Networking {
         let port =
             if self.api_server_port > 0 { self.api_server_port.to_string() } else { String::new() };
         for (field, flag, given, default) in [
-            ("networking.apiServerAddress", "bind-address", &self.api_server_address, ""),
-            ("networking.apiServerPort", "secure-port", &port, ""),
-            ("networking.podSubnet", "cluster-cidr", &self.pod_subnet, pods),
+            ("networking.apiServerAddress", key!("bind-address"), &self.api_server_address, ""),
+            ("networking.apiServerPort", key!("secure-port"), &port, ""),
+            ("networking.podSubnet", key!("cluster-cidr"), &self.pod_subnet, pods),
             (
                 "networking.serviceSubnet",
-                "service-cluster-ip-range",
+                key!("service-cluster-ip-range"),
                 &self.service_subnet,
                 services,
             ),
@@ -280,13 +282,13 @@ impl Networking {
         let field = "networking.kubeProxyMode";
         match self.kube_proxy_mode.as_str() {
             "" => {}
-            "none" => flags.add(field, "no-proxy", "true"),
+            "none" => flags.add(field, key!("no-proxy"), "true"),
             mode => flags.add_argument(field, Part::Proxy, "proxy-mode", mode),
         }
-        if self.disable_default_cni && flags.value("cni-conf-dir").is_none() {
+        if self.disable_default_cni && flags.value(key!("cni-conf-dir")).is_none() {
             match flags.role {
                 Role::Up => {
-                    flags.conventions.flags.push("--cni-conf-dir=/etc/cni/net.d".to_owned());
+                    flags.conventions.flags.push(key!("cni-conf-dir").flag("/etc/cni/net.d"));
                     flags.conventions.need_of_isolation = Some(CNI_NEEDS_ISOLATION);
                 }
                 Role::Test => flags.findings.ignore("networking.disableDefaultCNI"),

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::cluster::{Mount, on_host};
 use crate::cluster_file::flags::Flags;
+use crate::key;
 
 /// containerd's usual `config_path`, which the built-in runtime reads too.
 pub(super) const HOSTS_DIRECTORY: &str = "/etc/containerd/certs.d";
@@ -35,13 +36,13 @@ pub(super) fn translate(field: &str, patch: &str, mounts: &[Mount], flags: &mut 
             ["plugins", _, "registry", "mirrors", registry, "endpoint"] => {
                 for address in as_flag(value).split(',').filter(|address| !address.is_empty()) {
                     remark_on_container(field, address, flags);
-                    flags.add(&own, "registry-mirror", &format!("{registry}={address}"));
+                    flags.add(&own, key!("registry-mirror"), &format!("{registry}={address}"));
                 }
             }
             ["plugins", _, "registry", "config_path"] => {
                 let path = as_flag(value);
                 match on_host(mounts, &path) {
-                    Some(directory) => flags.add(&own, "registry-hosts-dir", &directory),
+                    Some(directory) => flags.add(&own, key!("registry-hosts-dir"), &directory),
                     None if path == HOSTS_DIRECTORY => {}
                     None => flags.findings.refuse(own, "mount a directory there with extraMounts"),
                 }
@@ -50,7 +51,7 @@ pub(super) fn translate(field: &str, patch: &str, mounts: &[Mount], flags: &mut 
             ["plugins", _, "registry", "configs", registry, "tls", "insecure_skip_verify"]
                 if value.is_boolean() =>
             {
-                flags.add(&own, "insecure-registry", registry)
+                flags.add(&own, key!("insecure-registry"), registry)
             }
             ["plugins", _, "registry", ..] => flags.findings.refuse(
                 own,

@@ -1,6 +1,6 @@
 //! The patches of kubeadm's documents in kind's file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 use std::ops::RangeInclusive;
 
 use findings::{Findings, as_flag};
@@ -15,6 +15,7 @@ use crate::cluster_file::flags::Flags;
 use crate::cluster_file::parts::{OF_STORE, Part};
 use crate::documents::decode_all;
 use crate::kinds::Kind;
+use crate::{Key, key};
 
 const COMPONENTS: [(&str, Part); 3] = [
     ("apiServer", Part::ApiServer),
@@ -22,11 +23,11 @@ const COMPONENTS: [(&str, Part); 3] = [
     ("scheduler", Part::Scheduler),
 ];
 /// Fields that are one flag each.
-const PLAIN: [(&str, &str); 4] = [
-    ("apiServer.certSANs", "tls-san"),
-    ("networking.dnsDomain", "cluster-domain"),
-    ("networking.podSubnet", "cluster-cidr"),
-    ("networking.serviceSubnet", "service-cluster-ip-range"),
+const PLAIN: [(&str, Key); 4] = [
+    ("apiServer.certSANs", key!("tls-san")),
+    ("networking.dnsDomain", key!("cluster-domain")),
+    ("networking.podSubnet", key!("cluster-cidr")),
+    ("networking.serviceSubnet", key!("service-cluster-ip-range")),
 ];
 /// Settings of things that are not there, such as images, and fields that kubeadm itself no longer reads.
 const MOOT: [&str; 14] = [
@@ -64,9 +65,9 @@ pub(super) struct Patches<'a> {
     /// Those of the first control plane.
     mounts: &'a [Mount],
     /// The nodes whose taints a patch gives, which replace the control plane's.
-    with_own_taints: BTreeSet<usize>,
+    with_own_taints: HashSet<usize>,
     /// Each setting of kubelets, with its first field and the nodes that ask for it.
-    of_kubelets: BTreeMap<String, (String, BTreeSet<usize>)>,
+    of_kubelets: BTreeMap<String, (String, HashSet<usize>)>,
 }
 
 impl<'a> Patches<'a> {
@@ -76,7 +77,7 @@ impl<'a> Patches<'a> {
     }
 
     /// Returns the nodes that have taints of their own.
-    pub(super) fn finish(self) -> BTreeSet<usize> {
+    pub(super) fn finish(self) -> HashSet<usize> {
         let partial = self.of_kubelets.values().filter(|(_, nodes)| nodes.len() < self.count);
         let fields = Vec::from_iter(partial.map(|(field, _)| field.as_str())).join(", ");
         if !fields.is_empty() {
@@ -159,7 +160,7 @@ impl<'a> Patches<'a> {
         let (name, rest) = path.split_once('.').unwrap_or((path, ""));
         let part = COMPONENTS.iter().find(|(known, _)| *known == name).map(|(_, part)| *part);
         if let Some((_, flag)) = PLAIN.iter().find(|(known, _)| *known == path) {
-            return self.flags.add(&field, flag, &as_flag(value));
+            return self.flags.add(&field, *flag, &as_flag(value));
         }
         match (part, rest, value) {
             (Some(part), "extraArgs", _) => self.component(&field, part, value, &body[name]),
@@ -173,13 +174,13 @@ impl<'a> Patches<'a> {
                     self.add_to_nodes(
                         &field,
                         nodes,
-                        "node-taint",
+                        key!("node-taint"),
                         &format!("{key}={value}:{effect}"),
                     );
                 }
             }
             _ if path == "skipPhases" && as_flag(value) == "addon/kube-proxy" => {
-                self.flags.add(&field, "no-proxy", "true")
+                self.flags.add(&field, key!("no-proxy"), "true")
             }
             _ if path == "patches.directory" => match on_host(self.mounts, &as_flag(value)) {
                 Some(source) => static_pods::judge(&field, &self.flags.path(&source), self.flags),
@@ -251,8 +252,8 @@ impl<'a> Patches<'a> {
             }
             for (name, value) in self.arguments(&field, given) {
                 let field = format!("{field}.{name}");
-                match OF_STORE.contains(&name.as_str()) {
-                    true => self.flags.add(&field, &name, &value),
+                match OF_STORE.contains(&Key::unchecked(&name)) {
+                    true => self.flags.add(&field, Key::unchecked(&name), &value),
                     false => self.flags.findings.ignore(field),
                 }
             }
@@ -278,8 +279,8 @@ impl<'a> Patches<'a> {
         for (name, value) in self.arguments(field, given) {
             let field = format!("{field}.{name}");
             let flag = match name.as_str() {
-                "node-labels" => "node-label",
-                "register-with-taints" => "node-taint",
+                "node-labels" => key!("node-label"),
+                "register-with-taints" => key!("node-taint"),
                 "feature-gates" => {
                     gates::judge(&field, &value, &mut self.flags.findings);
                     continue;
@@ -287,7 +288,7 @@ impl<'a> Patches<'a> {
                 _ => {
                     let value = self.host_value(&field, &name, value);
                     self.flags.add_argument(&field, Part::Kubelet, &name, &value);
-                    if self.flags.value(&name).is_some() {
+                    if self.flags.value(Key::unchecked(&name)).is_some() {
                         self.note_kubelets(&field, name, nodes.clone());
                     }
                     continue;
@@ -299,20 +300,14 @@ impl<'a> Patches<'a> {
         }
     }
 
-    fn add_to_nodes(
-        &mut self,
-        field: &str,
-        nodes: &RangeInclusive<usize>,
-        flag: &str,
-        value: &str,
-    ) {
+    fn add_to_nodes(&mut self, field: &str, nodes: &RangeInclusive<usize>, flag: Key, value: &str) {
         for number in nodes.clone() {
             self.flags.add(field, flag, &format!("{value}@{number}"));
         }
     }
 
     fn note_kubelets(&mut self, field: &str, setting: String, nodes: RangeInclusive<usize>) {
-        let new = (field.to_owned(), BTreeSet::new());
+        let new = (field.to_owned(), HashSet::new());
         self.of_kubelets.entry(setting).or_insert(new).1.extend(nodes);
     }
 

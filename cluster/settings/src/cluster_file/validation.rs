@@ -1,0 +1,75 @@
+//! `config validate`: a start's own way from a file to checked settings, without the start.
+
+use std::path::Path;
+
+use local::exit::Usage;
+
+use super::k3s;
+use super::sources::{Resolved, read_sources};
+use super::translation::{first, is_kubeadms, label};
+use crate::cluster::Settings;
+use crate::flags::find;
+use crate::kinds::Kind;
+use crate::server::ServerSettings;
+use crate::test_cluster::TestSettings;
+use crate::{Record, Role, Values, key, keys};
+
+/// The role that a file with the text `source` is meant for. Returns `None` for kubeadm's files.
+pub fn intended_role(source: &str, path: &Path) -> Option<Role> {
+    if k3s::is_its_file(source, path) {
+        return Some(Role::Server);
+    }
+    let document = first(source).filter(|first| !is_kubeadms(first))?;
+    let unknown_flags = |role: &Role| {
+        let command = role.command();
+        let flags = document["flags"].as_object().into_iter().flatten();
+        flags.filter(|(name, _)| find(&command, name.trim_start_matches('-')).is_none()).count()
+    };
+    [Role::Up, Role::Server, Role::Agent, Role::Test].into_iter().min_by_key(unknown_flags)
+}
+
+/// Makes the checks of a start that need no cluster, and returns the command that the file stands for, without the
+/// values of secrets. `source` is the file's text, since a pipe can be read only once.
+pub fn validate(role: Role, source: &str, path: &Path) -> Result<String, Usage> {
+    let mut given = Values::default();
+    given.set(key!("config"), Kind::Input, path.display());
+    let mut resolved = read_sources(role, given, Path::new("."), &|_| Ok(source.to_owned()))?;
+    check(&mut resolved).map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
+    let cluster =
+        resolved.name.filter(|_| role == Role::Up).map(|name| format!("--cluster={name}"));
+    let words = cluster.into_iter().chain(resolved.record.values.redacted().words());
+    let words: Vec<String> = words.map(|word| local::quote(&word)).collect();
+    Ok(format!("coracle {} {}", role.name(), words.join(" ")))
+}
+
+fn check(resolved: &mut Resolved) -> anyhow::Result<()> {
+    resolved.settle_own_version()?;
+    let missing_folders =
+        if resolved.record.role == Role::Up { resolved.fit(None)? } else { Vec::new() };
+    resolved.warn();
+    let mut record = resolved.record.clone();
+    if !missing_folders.is_empty() {
+        // A start creates the folders before it checks these settings.
+        record.values.retain(|key| !keys!["mount", "registry-hosts-dir"].contains(&key));
+    }
+    check_with_inputs(&record)
+}
+
+/// As [`Record::check`], and reads the files that a start reads before its components run.
+fn check_with_inputs(record: &Record) -> anyhow::Result<()> {
+    let settings = match record.role {
+        Role::Up => Settings::of(record)?,
+        Role::Server => ServerSettings::of(record)?.up,
+        Role::Agent => return record.check(),
+        Role::Test => {
+            let settings = TestSettings::of(record)?;
+            settings.parts.scheduler()?;
+            settings.manifests.read()?;
+            return Ok(());
+        }
+    };
+    settings.parts.scheduler()?;
+    settings.preload.require_archives()?;
+    settings.preload.manifests.read()?;
+    Ok(())
+}

@@ -1,0 +1,35 @@
+//! The declaration of a setting: one field of a struct that derives [`Declared`].
+//!
+//! ```text
+//! /// A further port for the listeners of Gateways; may be repeated
+//! #[arg(long, value_name = "P", requires = "gateway")]
+//! #[setting(scope = Machine, topic = Network)]
+//! pub gateway_port: Vec<NonZeroU16>,
+//! ```
+//!
+//! `#[arg]`, `#[command]` and `#[group]` mean what they mean in clap's derive. `#[setting]` has the properties
+//! below, and on a struct it holds for all fields. A setting without a scope or a topic does not compile.
+//!
+//! | property | meaning |
+//! |---|---|
+//! | `scope` | the [`Scope`]: which process of a cluster with several real nodes gets the setting |
+//! | `topic` | the [`Topic`] under which the help lists it |
+//! | `common(…)` | each [`Page`] of help that shows it first, and without `--help-all` |
+//! | `effect` | the [`Effect`], if that does not end with the first start that lacks the setting |
+//! | `value_type` | the [`ValueType`] in the schema, if the field's type suggests another |
+//! | `node_path` | its path lies within an isolated node, so nothing of the machine is mounted for it |
+//! | `adds_to_file` | its flags add to a file's items, instead of replacing them |
+
+mod flag;
+mod group;
+mod help;
+mod setting;
+
+pub(crate) use settings_macros::Declared;
+
+pub(crate) use self::flag::{FlagOption, list, optional, required};
+pub use self::group::{Declared, Group};
+pub(crate) use self::group::{Member, find};
+pub use self::help::{Page, Topic};
+pub(crate) use self::setting::Arity;
+pub use self::setting::{Declaration, Effect, Scope, ValueType};

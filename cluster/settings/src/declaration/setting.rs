@@ -1,0 +1,63 @@
+//! The facts that a field declares about its setting.
+
+use clap::builder::ValueParser;
+
+use super::{FlagOption, Page, Topic};
+
+pub struct Declaration {
+    /// The name of the field, which is clap's id of the flag.
+    pub(crate) id: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) help: &'static str,
+    pub(crate) value_name: &'static str,
+    pub(crate) value_type: ValueType,
+    pub(crate) arity: Arity,
+    pub(crate) parser: fn() -> ValueParser,
+    pub(crate) options: &'static [FlagOption],
+    pub(crate) effect: Effect,
+    pub(crate) adds_to_file: bool,
+    pub scope: Scope,
+    pub is_node_path: bool,
+    pub topic: Topic,
+    pub common: &'static [Page],
+}
+
+/// The processes that get a setting when `coracle up` runs nodes in processes of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The machine's process carries it out, or gives it to the nodes in another form.
+    Machine,
+    FirstNode,
+    /// Each node whose role has the setting.
+    EachNode,
+}
+
+/// How long a setting has an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// It serves one start, as a join token does. A restore leaves it out.
+    OneStart,
+    /// A start without it ends its effect, and therefore names it in a warning.
+    WhileGiven,
+    /// The data directory keeps its effect.
+    Lasting,
+}
+
+/// The type of one value in a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ValueType {
+    Boolean,
+    Integer,
+    /// A size or a duration, for example, which may lack its unit.
+    IntegerOrText,
+    Text,
+}
+
+/// The number of values that a flag takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Arity {
+    Switch,
+    Optional,
+    Required,
+    List,
+}
