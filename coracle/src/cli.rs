@@ -23,7 +23,7 @@ pub struct Cli {
 impl Cli {
     /// Help and errors always come from the whole description.
     pub fn read(arguments: &[OsString]) -> Result<Self, clap::Error> {
-        node::read_small(arguments).map_or_else(|| Self::try_parse_from(arguments), Ok)
+        node::read_small(arguments).map_or_else(|| settings::switches::parse(arguments), Ok)
     }
 }
 
@@ -140,5 +140,24 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn a_switch_that_is_false_neither_conflicts_nor_meets_a_requirement() {
+        for (line, is_accepted) in [
+            ("up -d --memory=false", true),
+            ("up -d --memory=true", false),
+            ("up --memory=perhaps", false),
+            ("up --detach=false --no-merge-kubeconfig", false),
+            ("server --ingress=false --no-proxy=true", true),
+            ("down --all=false", true),
+        ] {
+            let words: Vec<_> = ["coracle"]
+                .into_iter()
+                .chain(line.split(' '))
+                .map(std::ffi::OsString::from)
+                .collect();
+            assert_eq!(Cli::read(&words).is_ok(), is_accepted, "{line}");
+        }
     }
 }

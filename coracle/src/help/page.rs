@@ -1,8 +1,11 @@
 //! The content of one command's page.
 
+use base::order::Order;
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
+use settings::declaration::Topic;
 
+use super::layout::Place;
 use super::position::{Position, locate};
 use super::{examples, layout};
 
@@ -84,26 +87,27 @@ fn commands(at: &Position<'_>) -> Vec<Section> {
 }
 
 fn flags(root: &Command, at: &Position<'_>) -> Vec<Section> {
-    let common = layout::common_flags(&at.path);
     let mut flags: Vec<&Arg> = at.command.get_arguments().collect();
     flags.retain(|flag| !flag.is_positional() && !flag.is_hide_set());
     flags.retain(|flag| !matches!(name(flag), "help" | "version"));
-    flags.sort_by_key(|flag| {
-        common.iter().position(|common| *common == name(flag)).unwrap_or(usize::MAX)
+    flags.order_by_key(|flag| match layout::place(&at.path, flag) {
+        Place::Common(rank) => rank,
+        Place::Under(_) => usize::MAX,
     });
     let is_long = flags.iter().filter(|flag| !flag.is_global_set()).count() > MAX_UNSORTED;
     let parent = at.path.split(' ').collect::<Vec<_>>();
     let parent = locate(root, &parent[..parent.len() - 1]).command;
 
     let mut sections = vec![section(OPTIONS, Vec::new())];
-    sections.extend(layout::HEADINGS.iter().map(|(heading, _)| section(heading, Vec::new())));
+    sections.extend(Topic::ALL.iter().map(|topic| section(topic.heading(), Vec::new())));
     for flag in flags {
-        let heading = match () {
-            () if common.contains(&name(flag)) => OPTIONS,
-            () if is_long || layout::heading(name(flag)) == layout::LOGGING => {
-                layout::heading(name(flag))
-            }
-            () => flag.get_help_heading().unwrap_or(OPTIONS),
+        let heading = match layout::place(&at.path, flag) {
+            Place::Common(_) => OPTIONS,
+            Place::Under(topic) if is_long || topic == Topic::Logging => topic.heading(),
+            Place::Under(_) => flag
+                .get_help_heading()
+                .filter(|own| *own != Topic::Other.heading())
+                .unwrap_or(OPTIONS),
         };
         let is_above = |other: &Arg| other.is_global_set() && other.get_id() == flag.get_id();
         let is_inherited = !at.path.is_empty() && parent.get_arguments().any(is_above);
@@ -114,7 +118,7 @@ fn flags(root: &Command, at: &Position<'_>) -> Vec<Section> {
         }
     }
     for section in &mut sections[1..] {
-        section.is_rare = layout::ABRIDGED.contains(&at.path.as_str());
+        section.is_rare = layout::is_abridged(&at.path);
     }
     sections
 }

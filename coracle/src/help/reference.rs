@@ -1,5 +1,7 @@
 //! All pages as one page of the manual, in Markdown.
 
+use base::order::Order;
+
 use super::layout;
 use super::page::{Page, Section};
 use super::position::Position;
@@ -14,11 +16,12 @@ pub fn markdown() -> String {
         "# The command line".to_owned(),
         format!("<!-- Generated from the code: {REGENERATE} -->"),
         "This page has the text of `--help` for every command. The flags of a command that are meant for all \
-         commands below it are listed once. The exit code is 0 for success, 1 for a failure and 2 for wrong usage."
+         commands below it are listed once. A switch also takes `=true` and `=false`. \
+         The exit code is 0 for success, 1 for a failure and 2 for wrong usage."
             .to_owned(),
     ];
     let mut pages = Position::root(&root).descendants();
-    pages.sort_by_key(|at| layout::rank(&at.path));
+    pages.order_by_key(|at| layout::rank(&at.path));
     for at in pages {
         let page = Page::new(&root, &at);
         let level = if at.path.contains(' ') { "###" } else { "##" };

@@ -155,6 +155,22 @@ mod tests {
         let shown =
             root.get_subcommands().filter(|one| page.contains(&format!("\n  {} ", one.get_name())));
         assert!((10..=20).contains(&shown.count()) && page.contains("more commands"), "{page}");
+        assert!(page.contains("\n  start ") && page.contains("\n  ctl "), "{page}");
+    }
+
+    #[test]
+    fn an_abridged_page_lists_the_flags_of_its_examples() {
+        let root = crate::cli::description();
+        for command in ["up", "server", "agent", "run", "test-cluster"] {
+            let page = text(&root, &locate(&root, &[command]), Extent::Normal);
+            let call = format!("coracle {command} ");
+            let examples = page.lines().filter_map(|line| Some(line.split_once(&call)?.1));
+            let words = examples.flat_map(|line| line.split(' ').take_while(|word| *word != "--"));
+            for flag in words.filter(|word| word.starts_with("--")) {
+                let name = flag.split('=').next().unwrap_or(flag);
+                assert!(page.contains(&format!("\n  {name}")), "{command} {name}");
+            }
+        }
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub fn is_name(name: &str) -> bool {
 }
 
 pub fn run_by_name(line: &[OsString]) -> ExitCode {
-    match Kind::try_parse_from(line) {
+    match settings::switches::parse::<Kind>(line) {
         Ok(Kind { arguments }) => run(&arguments),
         // kind has one exit code for all failures.
         Err(error) if error.use_stderr() => {

@@ -3,7 +3,6 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::Parser;
 use run::{clean, kubelet};
 use run_process::logging;
 
@@ -67,7 +66,7 @@ fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
-    match settings::kubelet::options::Cli::try_parse_from(arguments) {
+    match settings::switches::parse::<settings::kubelet::options::Cli>(&arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
             run_process::host::shell::reset();
