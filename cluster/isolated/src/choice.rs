@@ -8,9 +8,9 @@ use local::identity::has_run;
 use local::isolated::Isolated;
 use local::nodes::Roster;
 use run_process::host::rootless::{self, Abilities};
-use settings::Record;
 use settings::cluster::Settings;
-use settings::cluster::isolation::FLAGS;
+use settings::cluster::isolation::IsolationOptions;
+use settings::{Record, key};
 
 const DEFAULT_PREFIX: &str = "coracle";
 
@@ -48,8 +48,8 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
         roster.write(data_dir)?;
     }
     match is_isolated {
-        true => record.values.switch_on("isolated"),
-        false => record.values.retain(|name| !FLAGS.contains(&name)),
+        true => record.values.switch_on(key!("isolated")),
+        false => record.values.retain(|name| !name.belongs_to::<IsolationOptions>()),
     }
     Ok(record)
 }
@@ -69,7 +69,7 @@ pub fn settle(mut roster: Roster, options: &Settings) -> Result<Roster, Usage> {
         control_planes: flags.control_planes,
         nodes: Default::default(),
     });
-    if given.has("control-planes") && flags.control_planes != all.control_planes {
+    if given.has(key!("control-planes")) && flags.control_planes != all.control_planes {
         return Err(Usage(format!(
             "this cluster was created with --control-planes {}, which cannot change",
             all.control_planes

@@ -14,34 +14,15 @@ use network::isolation::{self, MACHINE, MACHINE_NAMES, RESOLVERS};
 use objects::fields::text;
 use run_process::inside::API_PORT;
 use settings::cluster::Settings;
-use settings::cluster::isolation::FLAGS;
+use settings::declaration::Scope;
 use settings::kinds::Kind;
-use settings::{Role, Values};
+use settings::{Key, Role, Values, key};
 
 use super::init::{NodeCommand, PROGRAM, SOCKET, Spec};
 use super::root::{File, Mount, Root, Tree};
 
 /// The port of a control plane's store within its node.
 pub const STORE_PORT: u16 = 2379;
-/// Settings that the machine's process carries out, or gives each node in another form.
-#[rustfmt::skip]
-const OF_MACHINE: [&str; 23] = [
-    "apply", "bind-address", "client-port", "config", "data-dir", "ephemeral", "image", "ingress-http-port",
-    "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
-    "registry-port", "secure-port", "manifests", "helm-charts", "no-helm-charts", "gateway-definitions",
-    "gateway-port",
-];
-const OF_FIRST_NODE: [&str; 5] =
-    ["flannel-iface", "gateway", "ingress", "node-external-ip", "pod-manifest-path"];
-/// Settings whose paths are the node's own. All other paths are the machine's.
-const NODE_PATHS: [&str; 6] = [
-    "cni-bin-dir",
-    "cni-conf-dir",
-    "cni-watch-dir",
-    "container-logs-dir",
-    "pod-logs-dir",
-    "subnet-file",
-];
 /// Has the directories of the files that a node writes to the machine, by their flags.
 const OUTPUTS: &str = "/run/coracle-outputs";
 const SERVER_TOKEN: &str = "/run/coracle-server-token";
@@ -170,8 +151,8 @@ impl Plan {
         match credentials {
             JoinCredentials::ServerToken(text) => {
                 words.extend([
-                    format!("--server={}", api_url(1)),
-                    format!("--token-file={SERVER_TOKEN}"),
+                    key!("server").flag(api_url(1)),
+                    key!("token-file").flag(SERVER_TOKEN),
                 ]);
                 files.push(File { path: SERVER_TOKEN.into(), text, mode: PRIVATE });
             }
@@ -203,7 +184,7 @@ impl Plan {
     ) -> Spec {
         let (mut values, mut mounts) = self.values(Role::Agent, node.number);
         // `--node-name` names the first node alone.
-        values.retain(|name| name != "node-name");
+        values.retain(|name| name != key!("node-name"));
         // The node sees the machine's files, so its input files need no mounts.
         mounts.retain(|mount| !mount.read_only);
         mounts.extend(self.shared_with_further(directory));
@@ -243,17 +224,19 @@ impl Plan {
     fn values(&self, role: Role, number: u32) -> (Values, Vec<Mount>) {
         let (known, mut values) = (role.command(), self.options.record.values.clone());
         let mut variables = values.left_to_environment(&Role::Up.command());
-        variables.retain(|name| !NODE_PATHS.contains(&name));
+        variables.retain(|name| !is_node_path(name));
         values.overlay(variables);
-        values.retain(|name| {
-            known.get_arguments().any(|flag| flag.get_long() == Some(name))
-                && !OF_MACHINE.contains(&name)
-                && !FLAGS.contains(&name)
-                && (number == 1 || !OF_FIRST_NODE.contains(&name))
+        values.retain(|key| {
+            let is_in_scope = match key.scope() {
+                Some(Scope::EachNode) => true,
+                Some(Scope::FirstNode) => number == 1,
+                Some(Scope::Machine) | None => false,
+            };
+            is_in_scope && known.get_arguments().any(|flag| flag.get_long() == Some(key.name()))
         });
-        values.set("runtime", Kind::Plain, "containers");
+        values.set(key!("runtime"), Kind::Plain, "containers");
         let (mut mounts, given) = (Vec::new(), values.clone());
-        for (name, kind, items) in given.entries().filter(|(name, ..)| !NODE_PATHS.contains(name)) {
+        for (name, kind, items) in given.entries().filter(|(name, ..)| !is_node_path(*name)) {
             let paths = items.iter().map(|item| match kind {
                 Kind::Program => Path::new(item.rsplit('=').next().unwrap_or(item)),
                 _ => Path::new(item),
@@ -262,8 +245,10 @@ impl Plan {
                 match kind {
                     Kind::Plain | Kind::Secret | Kind::Image => {}
                     Kind::Output => {
-                        let (place, file) =
-                            (Path::new(OUTPUTS).join(name), path.file_name().unwrap_or_default());
+                        let (place, file) = (
+                            Path::new(OUTPUTS).join(name.name()),
+                            path.file_name().unwrap_or_default(),
+                        );
                         let own = if number == 1 { String::new() } else { format!("{number}-") };
                         values.set(
                             name,
@@ -296,13 +281,13 @@ impl Plan {
         address: Ipv4Addr,
     ) -> Vec<String> {
         let mut words = vec![
-            format!("--data-dir={}", data_dir.display()),
-            format!("--node-name={name}"),
-            format!("--node-ip={address}"),
+            key!("data-dir").flag(data_dir.display()),
+            key!("node-name").flag(name),
+            key!("node-ip").flag(address),
         ];
         words.extend(self.options.parts.marks.taints(number).iter().map(|taint| {
             let [key, value, effect] = ["key", "value", "effect"].map(|field| text(taint, field));
-            format!("--node-taint={key}={value}:{effect}")
+            key!("node-taint").flag(format!("{key}={value}:{effect}"))
         }));
         words
     }
@@ -312,7 +297,7 @@ impl Plan {
         let mut words =
             self.node_words(number, data_dir, &all.name(number), isolation::address(number));
         if role != Role::Agent {
-            words.extend(self.api_addresses.iter().map(|address| format!("--tls-san={address}")));
+            words.extend(self.api_addresses.iter().map(|address| key!("tls-san").flag(address)));
         }
         if number == 1 {
             words.extend(self.ingress_ports.iter().cloned());
@@ -357,6 +342,11 @@ impl Plan {
             .map(|(name, text)| File { path: Path::new("/etc").join(name), text, mode: PUBLIC })
             .into()
     }
+}
+
+/// True for a setting whose path lies within the node. All other paths are the machine's.
+fn is_node_path(key: Key) -> bool {
+    key.declaration().is_some_and(|setting| setting.is_node_path)
 }
 
 /// The machine's `resolv.conf`, with the addresses that stand for its name servers.
@@ -420,10 +410,9 @@ mod tests {
     }
 
     #[test]
-    fn the_names_in_the_lists_are_flags() {
-        let up = Role::Up.command();
-        for name in OF_MACHINE.iter().chain(&OF_FIRST_NODE).chain(&NODE_PATHS).chain(&FLAGS) {
-            assert!(up.get_arguments().any(|flag| flag.get_long() == Some(name)), "{name}");
+    fn every_flag_of_up_has_a_scope() {
+        for name in Role::Up.command().get_arguments().filter_map(|flag| flag.get_long()) {
+            assert!(Key::unchecked(name).scope().is_some(), "{name}");
         }
     }
 

@@ -14,7 +14,7 @@ use local::service::unit::Service;
 use local::systemd::Unit;
 use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
-use settings::{Record, Role};
+use settings::{Record, Role, key};
 
 use crate::secret_settings::SecretSettings;
 
@@ -49,11 +49,11 @@ impl Instance {
         let port = data_dir::running(data_dir)
             .and_then(|running| running.apiserver.parse::<http::Uri>().ok()?.port_u16());
         if let Some(port) = port.filter(|port| *port != 6443) {
-            record.values.set("secure-port", settings::kinds::Kind::Plain, port);
+            record.values.set(key!("secure-port"), settings::kinds::Kind::Plain, port);
         }
         // Without a node, labels mean nothing, and an earlier release refuses them after a rollback.
         if record.runtime() == kubelet_lite::RuntimeKind::None {
-            record.values.take("node-label");
+            record.values.take(key!("node-label"));
         }
         // The file of an earlier release's process may have been edited since its start.
         let keeps_data = record.role == Role::Agent
@@ -84,6 +84,12 @@ impl Instance {
         };
         let mut arguments = record.command_line(data_dir);
         arguments.0.extend(secrets.flag(data_dir));
+        // The restart inherits k3s's variables, whose file would turn these switches on again.
+        if let Launcher::Background { directory, .. } = &launcher
+            && let Ok(given) = Record::unresolved(&CommandLine::of_process(pid)?.0, directory)
+        {
+            arguments.0.extend(given.values.switched_off().map(|key| key.flag(false)));
+        }
         Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher, secrets })
     }
 

@@ -14,11 +14,11 @@ use local::files;
 use serde_json::json;
 use settings::cluster_file::{API_VERSION, resolve};
 use settings::kinds::Kind;
-use settings::{Record, Recorded};
+use settings::{Key, Record, Recorded, key, keys};
 
 /// A host that has joined starts without this setting.
-const JOIN_TOKEN: &str = "token";
-const AGENT_TOKEN: &str = "agent-token";
+const JOIN_TOKEN: Key = key!("token");
+const AGENT_TOKEN: Key = key!("agent-token");
 
 /// Values by the names of their flags.
 #[derive(Default)]
@@ -44,26 +44,29 @@ impl SecretSettings {
         recorded: &Recorded,
     ) -> anyhow::Result<Self> {
         if let Some(file) = variable(environment, "K3S_CONFIG_FILE")
-            && !given.values.has("config")
+            && !given.values.has(key!("config"))
         {
-            given.values.set("config", Kind::Input, working_directory.join(file).display());
+            given.values.set(key!("config"), Kind::Input, working_directory.join(file).display());
         }
         let resolved = resolve_again(&given, working_directory);
         let entries = resolved.as_ref().unwrap_or(&given).values.entries();
         let mut found = entries
             .filter(|(name, kind, _)| *kind == Kind::Secret && *name != JOIN_TOKEN)
-            .filter_map(|(name, _, items)| Some((name.to_owned(), items.last()?.clone())))
+            .filter_map(|(name, _, items)| Some((name.to_string(), items.last()?.clone())))
             .collect_map();
         let mut needed = lasting_names(recorded);
         if recorded.variables.is_some() {
             if let Some(token) = variable(environment, "K3S_AGENT_TOKEN") {
-                found.entry(AGENT_TOKEN.to_owned()).or_insert_with(|| token.to_owned());
+                found.entry(AGENT_TOKEN.to_string()).or_insert_with(|| token.to_owned());
             }
             found.retain(|name, _| needed.contains(&name.as_str()));
         } else if resolved.is_err() && variable(environment, "AWS_SECRET_ACCESS_KEY").is_none() {
             // An earlier release has recorded no names. Its agent token lives on in the store, but its keys do not.
-            let repository = recorded.record.values.get("backup-repository").unwrap_or_default();
-            needed.extend(repository.starts_with("s3://").then_some("backup-s3-secret-key"));
+            let repository =
+                recorded.record.values.get(key!("backup-repository")).unwrap_or_default();
+            needed.extend(
+                repository.starts_with("s3://").then_some(key!("backup-s3-secret-key").name()),
+            );
         }
         needed.retain(|name| !found.contains_key(*name));
         let cause = match resolved {
@@ -81,7 +84,7 @@ impl SecretSettings {
     /// The flag that gives a server the file of [`Self::save`].
     pub fn flag(&self, data_dir: &Path) -> Option<String> {
         let file = Entry::SecretSettings.at(data_dir);
-        (!self.0.is_empty()).then(|| format!("--config={}", file.display()))
+        (!self.0.is_empty()).then(|| key!("config").flag(file.display()))
     }
 
     pub fn save(&self, data_dir: &Path) -> anyhow::Result<()> {
@@ -110,19 +113,19 @@ pub fn note_unrecorded(data_dir: &Path) {
 }
 
 fn lasting_names(recorded: &Recorded) -> Vec<&str> {
-    recorded.secrets.iter().map(String::as_str).filter(|name| *name != JOIN_TOKEN).collect()
+    recorded.secret_keys().filter(|key| *key != JOIN_TOKEN).map(Key::name).collect()
 }
 
 fn resolve_again(given: &Record, working_directory: &Path) -> anyhow::Result<Record> {
     let mut values = given.values.clone();
-    if let Some(file) = values.get("config") {
+    if let Some(file) = values.get(key!("config")) {
         let is_descriptor =
             ["/dev/fd/", "/dev/stdin", "/proc/"].iter().any(|it| file.starts_with(it));
         let is_pipe = Path::new(file).metadata().is_ok_and(|found| !found.is_file());
         ensure!(file != "-" && !is_descriptor && !is_pipe, "--config {file} cannot be read twice");
     }
     // These files have no secrets, and may be gone.
-    values.retain(|name| !matches!(name, "kubelet-config" | "kubelet-env-file"));
+    values.retain(|name| !keys!["kubelet-config", "kubelet-env-file"].contains(&name));
     Ok(resolve(given.role, values, working_directory)?.record)
 }
 
@@ -139,10 +142,10 @@ mod tests {
     fn a_secret_is_found_at_its_source_or_the_restart_is_refused() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let path = directory.path();
-        SecretSettings([(AGENT_TOKEN.to_owned(), "filed".to_owned())].into()).save(path)?;
+        SecretSettings([(AGENT_TOKEN.to_string(), "filed".to_owned())].into()).save(path)?;
         let recorded = Recorded {
             variables: Some(Vec::new()),
-            secrets: vec![AGENT_TOKEN.to_owned(), JOIN_TOKEN.to_owned()],
+            secrets: vec![AGENT_TOKEN.to_string(), JOIN_TOKEN.to_string()],
             ..Recorded::default()
         };
         for (line, environment, expected) in [

@@ -3,9 +3,9 @@
 use anyhow::{bail, ensure};
 use local::choice::parse_name;
 use operate::cluster::{Cluster, Merge, OnFailure, Request};
-use settings::Values;
 use settings::cluster_file;
 use settings::kinds::Kind;
+use settings::{Values, key};
 
 use super::arguments::Creation;
 use super::command::{Call, context_of};
@@ -52,8 +52,8 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
 
 /// With `auto`, a host that cannot run containers would simulate them, and tests would pass for nothing.
 fn with_real_pods(mut flags: Values) -> anyhow::Result<Values> {
-    match flags.get("runtime") {
-        None | Some("auto") => flags.set("runtime", Kind::Plain, "containers"),
+    match flags.get(key!("runtime")) {
+        None | Some("auto") => flags.set(key!("runtime"), Kind::Plain, "containers"),
         Some("containers" | "cri") => {}
         Some(other) => {
             bail!("kind's pods are real; for the runtime {other} use `coracle up -d --config`")

@@ -13,7 +13,7 @@ pub enum Command {
     /// Undo `init` or `join`: stop this host's pods and delete its data
     #[command(after_help = super::phases::help(reset::PHASES))]
     Reset(Box<reset::Arguments>),
-    /// Print, validate and migrate kubeadm's configuration files
+    /// Check a coracle.yaml and print its schema; also for the files of kind, k3s and kubeadm
     #[command(subcommand)]
     Config(config::Command),
 }

@@ -8,6 +8,7 @@ use local::data_dir::BOOTSTRAP_KUBECONFIG;
 use local::progress::Progress;
 use objects::fields::{flag, items, text};
 use serde_json::Value;
+use settings::key;
 
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, forget_client_ca, texts, yaml};
@@ -78,10 +79,10 @@ impl Join {
                 "a server cannot join an upstream control plane; leave out --control-plane"
             );
             config.kubelet = cluster.document("kubelet-config", "kubelet")?;
-            Some(format!("--server={server}"))
+            Some(key!("server").flag(server))
         } else {
             (!host.is_system_wide)
-                .then(|| format!("--config={}", host.data_dir.join(KUBELET_CONFIG).display()))
+                .then(|| key!("config").flag(host.data_dir.join(KUBELET_CONFIG).display()))
         };
         let mut command = translate::command_on(&host, &config, &arguments.flags)?;
         command.extend(own);

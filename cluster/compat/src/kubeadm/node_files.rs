@@ -10,6 +10,7 @@ use local::systemd::{self, Manager};
 use objects::fields::{items, text};
 use serde_json::{Value, json};
 use settings::cluster_file::Flags;
+use settings::key;
 use settings::node::network::CNI_CONFIGS;
 
 use super::config::{Configuration, forget_client_ca, yaml};
@@ -51,11 +52,10 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     };
     let mut words = translate::command(&rest, further)?;
     let is_given = |name: &str| further.iter().any(|word| word.starts_with(name));
-    words.extend((!is_given("--kubelet-config")).then(|| format!("--kubelet-config={CONFIG}")));
-    words.extend(
-        [FLAGS].iter().chain(&EXTRA_FLAGS).map(|file| format!("--kubelet-env-file={file}")),
-    );
-    words.extend((!is_given("--cni-")).then(|| format!("--cni-watch-dir={CNI_CONFIGS}")));
+    words.extend((!is_given("--kubelet-config")).then(|| key!("kubelet-config").flag(CONFIG)));
+    words
+        .extend([FLAGS].iter().chain(&EXTRA_FLAGS).map(|file| key!("kubelet-env-file").flag(file)));
+    words.extend((!is_given("--cni-")).then(|| key!("cni-watch-dir").flag(CNI_CONFIGS)));
     Ok(words)
 }
 

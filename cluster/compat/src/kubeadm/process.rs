@@ -10,6 +10,7 @@ use anyhow::{bail, ensure};
 use local::data_dir::DataDirLock;
 use local::process::output;
 use local::progress::Progress;
+use settings::key;
 
 use super::config::Configuration;
 use super::host::Host;
@@ -40,7 +41,7 @@ pub fn is_running(host: &Host) -> bool {
 
 /// The command as a shell takes it.
 pub fn shown(host: &Host, words: &[String]) -> String {
-    let directory = format!("--data-dir={}", host.data_dir.display());
+    let directory = key!("data-dir").flag(host.data_dir.display());
     format!("coracle {}", local::command_line::CommandLine([words, &[directory]].concat()))
 }
 

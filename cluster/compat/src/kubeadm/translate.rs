@@ -10,21 +10,21 @@ use settings::agent::AgentSettings;
 use settings::cluster_file::{self, Outcome, Part};
 use settings::flags::name_and_value;
 use settings::server::ServerSettings;
-use settings::{Record, Values};
+use settings::{Key, Record, Values, key};
 
 use super::config::{Configuration, Role, texts};
 use super::host::Host;
 
 /// Fields of the ClusterConfiguration that are one flag each.
-const PLAIN: [(&str, &str); 8] = [
-    ("networking.serviceSubnet", "service-cluster-ip-range"),
-    ("networking.podSubnet", "cluster-cidr"),
-    ("encryptionAlgorithm", "key-algorithm"),
-    ("certificateValidityPeriod", "cert-lifetime"),
-    ("caCertificateValidityPeriod", "ca-lifetime"),
-    ("etcd.external.caFile", "etcd-cafile"),
-    ("etcd.external.certFile", "etcd-certfile"),
-    ("etcd.external.keyFile", "etcd-keyfile"),
+const PLAIN: [(&str, Key); 8] = [
+    ("networking.serviceSubnet", key!("service-cluster-ip-range")),
+    ("networking.podSubnet", key!("cluster-cidr")),
+    ("encryptionAlgorithm", key!("key-algorithm")),
+    ("certificateValidityPeriod", key!("cert-lifetime")),
+    ("caCertificateValidityPeriod", key!("ca-lifetime")),
+    ("etcd.external.caFile", key!("etcd-cafile")),
+    ("etcd.external.certFile", key!("etcd-certfile")),
+    ("etcd.external.keyFile", key!("etcd-keyfile")),
 ];
 
 const COMPONENTS: [(&str, Part); 4] = [
@@ -40,7 +40,7 @@ const KUBELET_FLAGS: &str = "nodeRegistration.kubeletExtraArgs";
 struct Flags(Vec<(String, String)>);
 
 impl Flags {
-    fn add(&mut self, field: &str, name: &str, value: &str) {
+    fn add(&mut self, field: &str, name: Key, value: &str) {
         if !value.is_empty() {
             self.0.push((field.to_owned(), format!("--{name}={value}")));
         }
@@ -105,14 +105,22 @@ fn extra<'a>(document: &'a Value, path: &str) -> Vec<(&'a str, &'a str)> {
 
 fn node_flags(config: &Configuration) -> Flags {
     let (mut flags, node) = (Flags::default(), &config.node["nodeRegistration"]);
-    flags.add("nodeRegistration.name", "node-name", &config.node_name());
+    flags.add("nodeRegistration.name", key!("node-name"), &config.node_name());
     for taint in items(node, "taints") {
         let [key, value, effect] = ["key", "value", "effect"].map(|field| text(taint, field));
-        flags.add("nodeRegistration.taints", "node-taints", &format!("{key}={value}:{effect}"));
+        flags.add(
+            "nodeRegistration.taints",
+            settings::cluster::node_marks::NODE_TAINTS,
+            &format!("{key}={value}:{effect}"),
+        );
     }
-    flags.add("nodeRegistration.criSocket", "container-runtime-endpoint", text(node, "criSocket"));
+    flags.add(
+        "nodeRegistration.criSocket",
+        key!("container-runtime-endpoint"),
+        text(node, "criSocket"),
+    );
     if flag(&config.cluster, "proxy.disabled") {
-        flags.0.push(("proxy.disabled".to_owned(), "--no-proxy".to_owned()));
+        flags.0.push(("proxy.disabled".to_owned(), format!("--{}", key!("no-proxy"))));
     }
     flags
 }
@@ -120,18 +128,18 @@ fn node_flags(config: &Configuration) -> Flags {
 fn add_server_flags(flags: &mut Flags, config: &Configuration) {
     flags.add(
         "localAPIEndpoint.advertiseAddress",
-        "advertise-address",
+        key!("advertise-address"),
         &config.address().to_string(),
     );
-    flags.add("localAPIEndpoint.bindPort", "secure-port", &config.port().to_string());
-    flags.add("apiServer.certSANs", "tls-san", &config.api_names().join(","));
+    flags.add("localAPIEndpoint.bindPort", key!("secure-port"), &config.port().to_string());
+    flags.add("apiServer.certSANs", key!("tls-san"), &config.api_names().join(","));
     let domain = text(&config.cluster, "networking.dnsDomain");
     if domain != dns::addon::DOMAIN {
-        flags.add("networking.dnsDomain", "cluster-domain", domain);
+        flags.add("networking.dnsDomain", key!("cluster-domain"), domain);
     }
     let endpoints = "etcd.external.endpoints";
-    flags.add(endpoints, "etcd-servers", &texts(&config.cluster, endpoints).join(","));
-    PLAIN.iter().for_each(|(field, name)| flags.add(field, name, text(&config.cluster, field)));
+    flags.add(endpoints, key!("etcd-servers"), &texts(&config.cluster, endpoints).join(","));
+    PLAIN.iter().for_each(|(field, name)| flags.add(field, *name, text(&config.cluster, field)));
 }
 
 /// A server's flags with those of its parts, none of which may contradict another.
@@ -139,7 +147,7 @@ fn with_extra_flags(flags: &Flags, config: &Configuration) -> anyhow::Result<Fla
     let mut all = cluster_file::Flags::new(settings::Role::Server, Path::new("."));
     for (field, word) in &flags.0 {
         let (name, value) = name_and_value(word);
-        all.add(field, name, value);
+        all.add(field, Key::unchecked(name), value);
     }
     let of_cluster = COMPONENTS.map(|(field, part)| (&config.cluster, field, part));
     for (document, field, part) in

@@ -10,7 +10,7 @@ use local::data_dir::{self, Entry, IMAGES, InBackup};
 use local::janitor::Scratch;
 use local::progress::Progress;
 use local::{files, node_name};
-use settings::{Record, Recorded, Role};
+use settings::{Key, Record, Recorded, Role, keys};
 use store::snapshot::SnapshotFormat;
 
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
@@ -172,9 +172,9 @@ fn plan_volumes(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<volum
 /// The names of the recorded flags that `saved` lacks. The backup holds the join token as a file.
 fn omitted_flags(path: &Path, saved: &Record) -> Vec<String> {
     let last = Recorded::read(path).ok().flatten().unwrap_or_default();
-    let names = last.record.values.names().chain(last.secrets.iter().map(String::as_str));
-    let is_omitted = |name: &&str| {
-        !saved.values.has(name) && !matches!(*name, "data-dir" | "token" | "token-file")
+    let names = last.record.values.names().chain(last.secret_keys());
+    let is_omitted = |key: &Key| {
+        !saved.values.has(*key) && !keys!["data-dir", "token", "token-file"].contains(key)
     };
     names.filter(is_omitted).map(|name| format!("--{name}")).collect()
 }

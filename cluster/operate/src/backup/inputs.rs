@@ -11,10 +11,10 @@ use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
 use local::service::unit::Service;
 use serde::{Deserialize, Serialize};
-use settings::Record;
 use settings::kinds::Kind;
 use settings::manifests::{SKIP, is_manifest, is_of_k3s};
 use settings::node::registries::RegistryOptions;
+use settings::{Key, Record, key, keys};
 
 use super::references::Dialect;
 
@@ -43,17 +43,20 @@ struct Collector<'a> {
     found: Inputs,
 }
 
+/// The name under which a backup holds the variables of a service, as if a setting named their file.
+const SERVICE_VARIABLES: Key = Key::unchecked("service");
+
 /// Copies the inputs into `target`, and makes `record` name the copies.
 pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> Inputs {
     let mut collector =
         Collector { data_dir, target, setting: String::new(), depth: 0, found: Inputs::default() };
     let mut spent = Vec::new();
     for input in record.inputs() {
-        let (setting, path) = (&input.setting, &input.path);
+        let (setting, path) = (input.key(), &input.path);
         let is_gone =
             settings::kinds::is_stream(path) || path.try_exists().is_ok_and(|exists| !exists);
         let flag = format!("--{setting}={}", path.display());
-        if is_gone && (setting == "apply" || input.kind == Kind::Image) {
+        if is_gone && (setting == key!("apply") || input.kind == Kind::Image) {
             // The cluster has loaded it, and starts without it.
             eprintln!("note: {flag} is gone, so the backup leaves that setting out");
             spent.push(input);
@@ -65,7 +68,7 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> Inputs {
         } else if path != Path::new("/dev/null") {
             match collector.hold_for(setting, path) {
                 // People go on putting files into the folder itself, and a cluster starts without it.
-                Ok(copy) if setting == "manifests" => {
+                Ok(copy) if setting == key!("manifests") => {
                     collector.found.of_host.push((copy, path.clone()))
                 }
                 Ok(copy) => record.move_input(&input, &data_dir.join(copy)),
@@ -84,18 +87,18 @@ impl Collector<'_> {
     /// Files that count without a setting. They may be another program's, so they fail no backup.
     fn hold_defaults(&mut self, record: &mut Record) {
         let mut named = record.clone();
-        named.values.set("private-registry", Kind::Input, DEFAULT_REGISTRIES);
+        named.values.set(key!("private-registry"), Kind::Input, DEFAULT_REGISTRIES);
         let is_used = || {
             named
                 .values
                 .part::<RegistryOptions>()
                 .is_ok_and(|part| part.check(named.runtime()).is_ok())
         };
-        let registries = (!record.values.has("private-registry"))
-            .then(|| ("private-registry", DEFAULT_REGISTRIES.into()));
+        let registries = (!record.values.has(key!("private-registry")))
+            .then(|| (key!("private-registry"), DEFAULT_REGISTRIES.into()));
         let usual = (self.data_dir == Path::new(data_dir::OF_ROOT)).then(|| record.role.name());
         let service = Service::of_directory(self.data_dir).or(usual.map(Service::of_system));
-        let variables = service.map(|service| ("service", service.file("env")));
+        let variables = service.map(|service| (SERVICE_VARIABLES, service.file("env")));
         for (setting, path) in
             registries.into_iter().chain(variables).filter(|(_, path)| path.exists())
         {
@@ -113,8 +116,8 @@ impl Collector<'_> {
         }
     }
 
-    fn hold_for(&mut self, setting: &str, path: &Path) -> anyhow::Result<PathBuf> {
-        (self.setting, self.depth) = (setting.to_owned(), 0);
+    fn hold_for(&mut self, setting: Key, path: &Path) -> anyhow::Result<PathBuf> {
+        (self.setting, self.depth) = (setting.to_string(), 0);
         self.hold(path, Dialect::of_setting(setting), files::parent(path))
     }
 
@@ -165,10 +168,11 @@ impl Collector<'_> {
                 let is_skipped =
                     name.as_encoded_bytes().starts_with(b".") || data_dir::exists(&child);
                 // A folder of manifests may be a whole project, with its backups.
-                let is_read = !["apply", "manifests"].contains(&&*self.setting)
+                let is_read = !keys!["apply", "manifests"].contains(&Key::unchecked(&self.setting))
                     || is_manifest(&child)
                     || child.extension().is_some_and(|ending| ending == SKIP);
-                let is_skipped = is_skipped || self.setting == "manifests" && is_of_k3s(&child);
+                let is_skipped = is_skipped
+                    || Key::unchecked(&self.setting) == key!("manifests") && is_of_k3s(&child);
                 if !is_skipped && (child.is_dir() || child.is_file() && is_read) {
                     let dialect = dialect.filter(|_| child.is_dir() || name == "hosts.toml");
                     self.copy(&child, &copy.join(name), dialect, path)?;
@@ -182,7 +186,7 @@ impl Collector<'_> {
                     self.rewrite(path, copy, dialect, base).with_context(cannot("use", path))?
                 }
                 // These can be large. The archive follows the link.
-                None if ["image", "apply"].contains(&&*self.setting) => {
+                None if keys!["image", "apply"].contains(&Key::unchecked(&self.setting)) => {
                     std::os::unix::fs::symlink(path, target)?
                 }
                 None => files::copy(path, &target, mode_of_copy(path)?)?,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
+use settings::Key;
 use settings::Recorded;
 
 use super::inputs::mode_of_copy;
@@ -21,7 +22,7 @@ pub fn follow_move(data_dir: &Path) -> anyhow::Result<()> {
     let present = std::path::absolute(data_dir)?;
     let former = Recorded::read(data_dir).ok().flatten().and_then(|last| last.former_place);
     let mut settings = files::names(&inputs)?;
-    settings.retain(|name| Dialect::of_setting(name).is_some());
+    settings.retain(|name| Dialect::of_setting(Key::unchecked(name)).is_some());
     let mut paths: Vec<PathBuf> = settings.iter().map(|name| inputs.join(name)).collect();
     while let Some(path) = paths.pop() {
         let kind = path.symlink_metadata().with_context(cannot("read", &path))?;

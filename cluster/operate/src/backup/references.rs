@@ -4,6 +4,7 @@ use std::path::Path;
 
 use base::order::Order;
 use serde_json::Value;
+use settings::{Key, key};
 
 const KUBECONFIG: &[&str] =
     &["certificate-authority", "client-certificate", "client-key", "tokenFile"];
@@ -21,18 +22,18 @@ pub enum Dialect {
 
 impl Dialect {
     /// `None` for a setting whose files name no others.
-    pub fn of_setting(name: &str) -> Option<Self> {
-        Some(match name {
-            "admission-control-config-file" => Self::Admission,
-            "authorization-config" => Self::Authorization,
-            "audit-webhook-config-file"
-            | "authentication-token-webhook-config-file"
-            | "authorization-webhook-config-file" => Self::Kubeconfig,
-            "scheduler-config" => Self::Scheduler,
-            "private-registry" => Self::Registries,
-            "registry-hosts-dir" => Self::Hosts,
-            _ => return None,
-        })
+    pub fn of_setting(key: Key) -> Option<Self> {
+        let dialects = [
+            (key!("admission-control-config-file"), Self::Admission),
+            (key!("authorization-config"), Self::Authorization),
+            (key!("audit-webhook-config-file"), Self::Kubeconfig),
+            (key!("authentication-token-webhook-config-file"), Self::Kubeconfig),
+            (key!("authorization-webhook-config-file"), Self::Kubeconfig),
+            (key!("scheduler-config"), Self::Scheduler),
+            (key!("private-registry"), Self::Registries),
+            (key!("registry-hosts-dir"), Self::Hosts),
+        ];
+        dialects.into_iter().find_map(|(own, dialect)| (own == key).then_some(dialect))
     }
 
     /// That of the file which a field names.

@@ -8,7 +8,7 @@ use anyhow::ensure;
 use kubelet_lite::volume::transfer::unpack_directory;
 use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
-use settings::{Record, cluster_file};
+use settings::{Record, cluster_file, key};
 
 use super::inputs::mode_of_copy;
 use super::manifest::{DATA, Manifest, NODES, SNAPSHOT, volume_at};
@@ -142,7 +142,7 @@ fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record
     let here = Path::new(".");
     let mut record = Record::unresolved(&manifest.arguments.0, here)?;
     for input in record.inputs() {
-        let at = |entry: Entry, root: &Path| entry.at(root).join(&input.setting);
+        let at = |entry: Entry, root: &Path| entry.at(root).join(input.key().name());
         let mut copy = at(Entry::Config, data);
         // A copy of a file from elsewhere would pass for the user's there, and outlive the cluster.
         if copy.exists() && input.path != at(Entry::Config, &manifest.data_dir) {
@@ -151,13 +151,13 @@ fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record
         }
         let text = |path| base::textfile::read(path).ok();
         // Only beside the original of a cluster's file are the files that it names.
-        if copy.exists() && (input.setting != "config" || text(&copy) != text(&input.path)) {
+        if copy.exists() && (input.key() != key!("config") || text(&copy) != text(&input.path)) {
             record.move_input(&input, &copy);
         }
     }
     // Only if it is empty now.
     let _ = std::fs::remove_dir(Entry::Config.at(data));
-    if record.values.get("config") != Some("-") {
+    if record.values.get(key!("config")) != Some("-") {
         match cluster_file::resolve(record.role, record.values.clone(), here) {
             Ok(resolved) => record = resolved.record,
             Err(error) => {
@@ -170,7 +170,7 @@ fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record
     }
     let record = record.for_restore();
     for input in record.inputs().iter().filter(|input| !input.path.starts_with(data)) {
-        eprintln!("warning: the backup lacks --{}={}", input.setting, input.path.display());
+        eprintln!("warning: the backup lacks --{}={}", input.key(), input.path.display());
     }
     Ok(record)
 }

@@ -3,16 +3,15 @@
 //! `cluster.json` holds the flags that were last requested for the background. They stand in while there is no
 //! record, and they tell the user's flags from what a start has added by itself.
 
-use settings::cluster::isolation;
-use settings::kubernetes_version::FLAG as VERSION;
-use settings::{Recorded, Role, Values};
+use settings::cluster::isolation::IsolationOptions;
+use settings::{Key, Recorded, Role, Values, key};
 
 pub struct Requested {
     pub flags: Values,
     /// The settings that `flags` are to replace, until the cluster has started with them.
     pub replaced: Option<Values>,
     /// The ports that a start takes by itself if no flag sets them.
-    pub automatic_ports: Vec<(&'static str, u16)>,
+    pub automatic_ports: Vec<(Key<'static>, u16)>,
 }
 
 impl Requested {
@@ -34,8 +33,10 @@ impl Requested {
     /// True if a start with `flags` leaves the record `last`.
     fn explains(&self, flags: &Values, last: &Recorded) -> bool {
         // The directory decides on isolation, and keeps its version unless a flag raises it.
-        let is_compared =
-            |name: &str| !isolation::FLAGS.contains(&name) && (name != VERSION || flags.has(name));
+        let is_compared = |name: Key| {
+            !name.belongs_to::<IsolationOptions>()
+                && (name != key!("kubernetes-version") || flags.has(name))
+        };
         let words = |mut values: Values| {
             values.retain(is_compared);
             values.words()
@@ -46,9 +47,9 @@ impl Requested {
     /// The recorded settings without the directory, and without the variables and ports that `flags` leave open.
     fn without_additions(&self, last: &Recorded, flags: &Values) -> Values {
         let recorded = &last.record.values;
-        let is_added = |name: &str| {
+        let is_added = |name: Key| {
             let port = recorded.get(name).and_then(|text| text.parse::<u16>().ok());
-            name == "data-dir"
+            name == key!("data-dir")
                 || last.is_from_variable(name)
                 || port.is_some_and(|port| self.automatic_ports.contains(&(name, port)))
         };
@@ -105,7 +106,7 @@ mod tests {
             let requested = Requested {
                 flags: values(flags),
                 replaced: replaced.map(values),
-                automatic_ports: vec![("secure-port", 7)],
+                automatic_ports: vec![(key!("secure-port"), 7)],
             };
             let last = recorded.map(|line| Recorded {
                 record: Record { role: Role::Up, values: values(line) },

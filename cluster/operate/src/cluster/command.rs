@@ -9,9 +9,9 @@ use local::output::{self, OutputFlag};
 use local::progress::Progress;
 use local::{data_dir, quote};
 use serde_json::json;
-use settings::Role;
 use settings::cluster_file::{self, Resolved};
 use settings::kinds::Kind;
+use settings::{Key, Role, key};
 
 use super::kubeconfig::Current;
 use super::named::Cluster;
@@ -184,8 +184,8 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
 fn resolve(config: Option<&Path>, flags: &[String], host: &Host) -> anyhow::Result<Resolved> {
     let mut given = host.read(&Role::Up.command(), flags)?;
     if let Some(file) = config {
-        ensure!(!given.has("config"), "--config is given twice; a cluster has one file");
-        given.set("config", Kind::Input, file.display());
+        ensure!(!given.has(key!("config")), "--config is given twice; a cluster has one file");
+        given.set(key!("config"), Kind::Input, file.display());
     }
     Ok(cluster_file::resolve(Role::Up, given, Path::new(".")).inspect(Resolved::warn)?)
 }
@@ -202,7 +202,7 @@ impl Change {
         for unset in &self.unset {
             let flag = unset.trim_start_matches('-');
             ensure!(
-                flags.take(flag).is_some(),
+                flags.take(Key::unchecked(flag)).is_some(),
                 "cluster {name} has no --{flag}; `coracle cluster set {name}` prints its flags"
             );
         }

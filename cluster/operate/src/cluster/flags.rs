@@ -8,13 +8,14 @@ use local::command_line::CommandLine;
 use local::exit::Usage;
 use local::{data_dir, files};
 use settings::kinds::Kind;
-use settings::{Record, Recorded, Role, Values};
+use settings::logging::LogOptions;
+use settings::{Key, Record, Recorded, Role, Values, key, keys};
 
 use super::chosen::{Requested, is_resumable};
 use super::named::Cluster;
 use super::saved::Saved;
 
-const PORTS: [&str; 3] = ["secure-port", "client-port", "peer-port"];
+const PORTS: [Key; 3] = keys!["secure-port", "client-port", "peer-port"];
 
 impl Cluster {
     /// The settings of a start that is given none. Every command asks here.
@@ -39,7 +40,7 @@ impl Cluster {
         };
         let mut automatic_ports = Vec::new();
         if self.settings_file().exists() {
-            automatic_ports.extend([("secure-port", saved.port), ("secure-port", 0)]);
+            automatic_ports.extend([(key!("secure-port"), saved.port), (key!("secure-port"), 0)]);
         }
         if self.has_own_directory() {
             automatic_ports.extend(PORTS.map(|name| (name, 0)));
@@ -116,14 +117,16 @@ impl Cluster {
         let last = Some(saved.port).filter(|port| *port != 0 && !is_originals).filter(is_free);
         let any = self.has_own_directory().then_some(0);
         let of_store = if record.external_etcd()?.is_some() { None } else { any };
-        for (name, port) in
-            [("secure-port", last.or(any)), ("client-port", of_store), ("peer-port", of_store)]
-        {
+        for (name, port) in [
+            (key!("secure-port"), last.or(any)),
+            (key!("client-port"), of_store),
+            (key!("peer-port"), of_store),
+        ] {
             if let Some(port) = port.filter(|_| !record.values.has(name)) {
                 record.values.set(name, Kind::Plain, port);
             }
         }
-        record.values.set("data-dir", Kind::Directory, self.local.data_dir.display());
+        record.values.set(key!("data-dir"), Kind::Directory, self.local.data_dir.display());
         Ok(record)
     }
 
@@ -142,13 +145,13 @@ impl Cluster {
     }
 }
 
-/// True if the settings say nothing about the cluster itself.
+/// True if the settings say nothing about the cluster itself, or only turn switches off.
 pub(super) fn are_bare(values: &Values) -> bool {
-    values.names().all(|name| matches!(name, "log-level" | "log-format"))
+    values.names().all(|name| name.belongs_to::<LogOptions>())
 }
 
 pub(super) fn saved_form(values: &Values) -> anyhow::Result<CommandLine> {
-    for name in ["data-dir", "ephemeral", "memory"] {
+    for name in keys!["data-dir", "ephemeral", "memory"] {
         ensure!(
             !values.has(name),
             "leave out --{name}: a cluster with saved settings keeps its data in its directory"
@@ -181,6 +184,7 @@ mod tests {
             ("--nodes 3 --ingress", None),
             ("--ingress-http-port=81", Some("added --ingress-http-port=81")),
             ("--node-labels=b=2", Some("removed --node-label=a=1")),
+            ("--ingress=false", Some("removed --ingress")),
             ("--nodes=2", Some("added --nodes=2; removed --nodes=3")),
         ] {
             let mut changed = saved.clone();

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use local::{files, output};
-use settings::{Record, Role};
+use settings::{Key, Record, Role, key};
 use store::snapshot::SnapshotFormat;
 
 use super::named::Cluster;
@@ -13,7 +13,7 @@ use super::saved::Saved;
 use crate::backup::manifest::Manifest;
 use crate::{backup, restore};
 
-const PORT: &str = "secure-port";
+const PORT: Key = key!("secure-port");
 const DIRECTORY: &str = local::data_dir::Entry::Snapshots.name();
 pub const LATEST: &str = "snapshot.db";
 

@@ -10,7 +10,8 @@ use local::exit::Usage;
 use local::progress::Progress;
 use local::systemd::Unit;
 use settings::cluster_file::Resolved;
-use settings::{Record, Role, Values};
+use settings::declaration::Topic;
+use settings::{Record, Role, Values, key};
 
 use super::flags::{are_bare, saved_form};
 use super::kubeconfig::{self, Current};
@@ -31,12 +32,15 @@ pub struct Launch {
     pub cluster: Option<String>,
     /// With -d, add the context to this file [default: $KUBECONFIG or ~/.kube/config]
     #[arg(long, value_name = "FILE", requires = "detach")]
+    #[arg(help_heading = Topic::Kubeconfig.heading())]
     kubeconfig: Option<PathBuf>,
     /// With -d, leave $KUBECONFIG and ~/.kube/config alone
     #[arg(long, requires = "detach", conflicts_with = "kubeconfig")]
+    #[arg(help_heading = Topic::Kubeconfig.heading())]
     no_merge_kubeconfig: bool,
     /// With -d, go back to the default after one of the two flags above
     #[arg(long, requires = "detach", conflicts_with_all = ["kubeconfig", "no_merge_kubeconfig"], hide_short_help = true)]
+    #[arg(help_heading = Topic::Kubeconfig.heading())]
     merge_kubeconfig: bool,
 }
 
@@ -50,13 +54,13 @@ impl Launch {
             ));
         }
         let cluster = self.prepare(&mut resolved)?;
-        resolved.record.values.take("data-dir");
+        resolved.record.values.take(key!("data-dir"));
         self.start(cluster, resolved.record.values, Current::Switch)
     }
 
     /// Chooses the cluster, and fits the settings to it. A file's name counts unless it is chosen otherwise.
     fn prepare(&mut self, resolved: &mut Resolved) -> anyhow::Result<Cluster> {
-        let data_dir = resolved.record.values.get("data-dir").map(PathBuf::from);
+        let data_dir = resolved.record.values.get(key!("data-dir")).map(PathBuf::from);
         self.cluster = self.cluster.take().or(resolved.name.clone().filter(|_| data_dir.is_none()));
         let cluster = self.choose(data_dir)?;
         resolved.prepare(Some(&cluster.local)).map(|()| cluster)
@@ -108,7 +112,7 @@ impl Launch {
     /// The settings of a start in the foreground, with those that a name or saved settings add.
     pub fn in_foreground(mut self, mut resolved: Resolved) -> anyhow::Result<Record> {
         if resolved.record.is_temporary() && self.cluster.is_none() {
-            match resolved.record.values.has("data-dir") {
+            match resolved.record.values.has(key!("data-dir")) {
                 true => drop(self.prepare(&mut resolved)?),
                 false => resolved.prepare(None)?,
             }
@@ -116,7 +120,7 @@ impl Launch {
         }
         let cluster = self.prepare(&mut resolved)?;
         let (mut given, plain) = (resolved.record.values.clone(), resolved.record);
-        let data_dir = given.take("data-dir");
+        let data_dir = given.take(key!("data-dir"));
         let is_named = self.cluster.is_some() || data_dir.is_none() && is_set(CLUSTER_VARIABLE);
         let adds_settings = are_bare(&given);
         if !is_named && !adds_settings {

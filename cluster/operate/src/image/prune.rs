@@ -10,6 +10,7 @@ use kubelet_lite::runtime::host::disk;
 use local::data_dir::{self, images_path};
 use local::kubernetes::Api;
 use local::output;
+use settings::key;
 
 use super::list::names;
 
@@ -80,7 +81,8 @@ fn api(data_dir: &Path) -> anyhow::Result<Option<Api>> {
 /// The names in `--pinned-images`, and in pods and workloads with their earlier revisions.
 fn used(data_dir: &Path, api: Option<&Api>) -> anyhow::Result<BTreeSet<String>> {
     let mut record = settings::Record::of_directory(data_dir)?.unwrap_or_default();
-    let mut used = BTreeSet::from_iter(record.values.take("pinned-images").unwrap_or_default());
+    let mut used =
+        BTreeSet::from_iter(record.values.take(key!("pinned-images")).unwrap_or_default());
     let Some(api) = api else { return Ok(used) };
     for path in USERS {
         let list = api.get(path).with_context(|| format!("cannot list {path}"))?;

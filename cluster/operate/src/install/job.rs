@@ -9,13 +9,20 @@ use local::systemd::{self, Manager};
 use settings::cluster_file::Resolved;
 use settings::kinds::Kind;
 use settings::kubelet::upstream;
-use settings::{Role, Values, cluster_file};
+use settings::{Key, Role, Values, cluster_file, key};
 
 use super::Install;
 use crate::Host;
 
 /// The variables by which a user's clusters have their places.
 const PLACE_VARIABLES: [&str; 2] = ["XDG_DATA_HOME", "CORACLE_CLUSTERS_DIR"];
+
+// Flags of `up` and `backup` that are no settings of a cluster.
+const CLUSTER: Key = Key::unchecked("cluster");
+const EVERY: Key = Key::unchecked("every");
+const REPOSITORY: Key = Key::unchecked("repository");
+const S3_ENDPOINT: Key = Key::unchecked("s3-endpoint");
+const S3_CREDENTIALS_FILE: Key = Key::unchecked("s3-credentials-file");
 
 pub struct Job {
     pub line: CommandLine,
@@ -53,6 +60,7 @@ impl Job {
                 if role == "kubelet" {
                     words = upstream::translate(words)?;
                 }
+                let words = settings::switches::normalize(&command, &words).words;
                 let parsed = command.clone().no_binary_name(true).try_get_matches_from(words);
                 parsed.map_err(local::exit::Usage::from)?;
                 if role == "backup" {
@@ -62,21 +70,21 @@ impl Job {
             }
         };
         let mut inherited = resolved.left_to_environment(&command);
-        if resolved.has("token-file") {
-            inherited.take("token");
+        if resolved.has(key!("token-file")) {
+            inherited.take(key!("token"));
         }
         values.overlay(inherited.clone());
         resolved.overlay(inherited);
-        let token = values.take("token").and_then(|mut items| items.pop());
+        let token = values.take(key!("token")).and_then(|mut items| items.pop());
         if token.is_some() {
-            values.set("token-file", Kind::Input, systemd::installed_token(role).display());
+            values.set(key!("token-file"), Kind::Input, systemd::installed_token(role).display());
         }
         if let Some((name, ..)) = values.entries().find(|(_, kind, _)| *kind == Kind::Secret) {
             anyhow::bail!(
                 "all users can read a service's flags; put {name} into the file of --config"
             );
         }
-        if !resolved.has("data-dir") && !resolved.has("root-dir") {
+        if !resolved.has(key!("data-dir")) && !resolved.has(key!("root-dir")) {
             local::choice::confinement::refuse_default("--data-dir")?;
         }
         let default = match role {
@@ -84,18 +92,18 @@ impl Job {
             _ => places(install)?.default_data_dir,
         };
         Ok(Self {
-            line: CommandLine([vec![role.to_owned()], values.words()].concat()),
+            line: CommandLine([vec![role.to_owned()], values.overriding_words()].concat()),
             token,
             data_dir: resolved
-                .get("data-dir")
-                .or(resolved.get("root-dir"))
+                .get(key!("data-dir"))
+                .or(resolved.get(key!("root-dir")))
                 .map_or(default, PathBuf::from),
             environment: match install.manager() {
                 Manager::System => Vec::new(),
                 Manager::User => PLACE_VARIABLES.into_iter().filter_map(assignment).collect(),
             },
             repository: resolved
-                .get("repository")
+                .get(REPOSITORY)
                 .filter(|place| place.starts_with('/'))
                 .map(PathBuf::from),
         })
@@ -122,7 +130,7 @@ fn fit_to_kind(resolved: &mut Resolved, install: &Install) -> anyhow::Result<()>
     let places = places(install)?;
     let mut values = resolved.record.values.clone();
     values.overlay(resolved.record.values.left_to_environment(&Role::Up.command()));
-    let mut cluster = match (values.get("data-dir"), &resolved.name) {
+    let mut cluster = match (values.get(key!("data-dir")), &resolved.name) {
         (Some(data_dir), _) => places.at(Path::new(data_dir))?,
         (None, Some(name)) => places.named(name),
         (None, None) => places.of_up(),
@@ -153,36 +161,57 @@ fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result
     } else {
         record.settings::<settings::agent::AgentSettings>()?;
     }
-    if let Some(name) = resolved.name.filter(|_| role == Role::Up && !record.values.has("data-dir"))
+    if let Some(name) =
+        resolved.name.filter(|_| role == Role::Up && !record.values.has(key!("data-dir")))
     {
         record.values.set(
-            "data-dir",
+            key!("data-dir"),
             Kind::Directory,
             places(install)?.named(&name).data_dir.display(),
         );
-        values.set("cluster", Kind::Plain, name);
+        values.set(CLUSTER, Kind::Plain, name);
     }
     Ok(record.values)
 }
 
 /// Names the chosen cluster: the service has neither this environment nor its context.
 fn settle_backup(values: &mut Values, root: Option<&Path>) -> anyhow::Result<()> {
-    ensure!(values.has("every"), "scheduled backups need --every");
-    if values.get("repository").is_some_and(|place| place.starts_with("s3://")) {
-        for name in ["s3-endpoint", "s3-credentials-file"] {
+    ensure!(values.has(EVERY), "scheduled backups need --every");
+    if values.get(REPOSITORY).is_some_and(|place| place.starts_with("s3://")) {
+        for name in [S3_ENDPOINT, S3_CREDENTIALS_FILE] {
             ensure!(values.has(name), "a service does not get this environment; add --{name}");
         }
     }
-    let cluster = values.take("cluster").and_then(|mut names| names.pop());
-    let choice = ClusterChoice { cluster, data_dir: values.get("data-dir").map(PathBuf::from) };
+    let cluster = values.take(CLUSTER).and_then(|mut names| names.pop());
+    let choice =
+        ClusterChoice { cluster, data_dir: values.get(key!("data-dir")).map(PathBuf::from) };
     let chosen = match root {
         // The clusters of this host say nothing about an image of another.
         Some(_) => choice.named_or_default()?,
         None => choice.decide(Intent::Use)?,
     };
     if !matches!(chosen.reason, Reason::UpRuns | Reason::Default) {
-        values.set("data-dir", Kind::Directory, chosen.cluster.data_dir.display());
+        values.set(key!("data-dir"), Kind::Directory, chosen.cluster.data_dir.display());
     }
     chosen.announce();
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_unchecked_keys_are_flags_of_backup() {
+        let commands = <crate::Command as clap::Subcommand>::augment_subcommands(
+            clap::Command::new("coracle"),
+        );
+        let backup = commands.find_subcommand("backup").expect("a command");
+        for key in [CLUSTER, EVERY, REPOSITORY, S3_ENDPOINT, S3_CREDENTIALS_FILE] {
+            assert!(
+                backup.get_arguments().any(|flag| flag.get_long() == Some(key.name())),
+                "{key}"
+            );
+        }
+    }
 }

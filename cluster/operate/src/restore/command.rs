@@ -10,7 +10,7 @@ use local::service::unit::Service;
 use local::{files, node_name, process};
 use run_process::host::rootless;
 use settings::kinds::Kind;
-use settings::{Record, Recorded};
+use settings::{Record, Recorded, key};
 
 use super::part::Part;
 use super::relocate::Relocation;
@@ -222,7 +222,7 @@ fn restore_backup(
         && record.role == settings::Role::Up
         && data_dir::source(path).is_some()
     {
-        record.values.take("secure-port");
+        record.values.take(key!("secure-port"));
     }
     for (copy, place) in &manifest.inputs.of_host {
         let copy = path.join(copy);
@@ -257,8 +257,8 @@ fn note_lost_settings(replaced: Option<Recorded>, restored: &Record, manifest: &
     let copies = restored.inputs();
     let former = replaced.record.values.clone();
     replaced.record.values.retain(|name| {
-        let is_free_port = name.ends_with("-port") && former.get(name) == Some("0");
-        !is_free_port && copies.iter().all(|copy| copy.setting != name)
+        let is_free_port = name.name().ends_with("-port") && former.get(name) == Some("0");
+        !is_free_port && copies.iter().all(|copy| copy.key() != name)
     });
     if let Some(dropped) = replaced.dropped_by(restored) {
         eprintln!("note: the backup lacks these settings of the replaced cluster: {dropped}");
@@ -269,7 +269,7 @@ fn note_lost_settings(replaced: Option<Recorded>, restored: &Record, manifest: &
 fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow::Result<Record> {
     let (Unpacked { manifest, snapshot, .. }, path) = (unpacked, &cluster.local.data_dir);
     let mut record = unpacked.settle(path)?;
-    if manifest.settings.is_none() && record.values.names().all(|name| name == "node-name") {
+    if manifest.settings.is_none() && record.values.names().all(|name| name == key!("node-name")) {
         eprintln!(
             "note: the backup has no settings; check that the command below has the cluster's flags"
         );
@@ -307,6 +307,6 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
         files::remove(&data_dir::Entry::Identity.at(&unpacked.data))?;
     }
     let mut recorded = record.clone();
-    recorded.values.set("data-dir", Kind::Directory, path.display());
+    recorded.values.set(key!("data-dir"), Kind::Directory, path.display());
     recorded.write(&unpacked.data).map(|()| record)
 }

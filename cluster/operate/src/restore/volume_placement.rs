@@ -14,15 +14,15 @@ use local::data_dir::{self, Entry};
 use local::files;
 use local::nodes::Roster;
 use serde_json::Value;
-use settings::Record;
 use settings::cluster::volume_disks::{self, Applicant};
+use settings::{Key, Record, key};
 
 use super::staging::Staging;
 use super::target::{volume_disk, volume_names};
 use crate::backup::{Contents, Unpacked};
 use crate::volumes::{Host, Provisioned};
 
-const VOLUMES_DIR: &str = "volumes-dir";
+const VOLUMES_DIR: Key = key!("volumes-dir");
 
 /// The volumes of a staged restore.
 pub struct Placement<'a> {
@@ -153,7 +153,7 @@ impl<'a> Placement<'a> {
             self.obstacle(&disk)?
         };
         let Some(obstacle) = obstacle else { return Ok(Some(disk)) };
-        self.note_dropped(VOLUMES_DIR, &disk, &obstacle);
+        self.note_dropped(VOLUMES_DIR.name(), &disk, &obstacle);
         record.values.take(VOLUMES_DIR);
         Ok(None)
     }

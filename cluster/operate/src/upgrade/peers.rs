@@ -7,6 +7,7 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use servers::State;
+use settings::key;
 
 use super::report::Report;
 use super::rollback;
@@ -33,7 +34,7 @@ impl Peers {
         }
         let state = last_state(path)?;
         let (host, _) = state.peer_url.rsplit_once(':').context("server.json lacks peerUrl")?;
-        let port = record.values.get("secure-port").unwrap_or(DEFAULT_PORT);
+        let port = record.values.get(key!("secure-port")).unwrap_or(DEFAULT_PORT);
         // If there is nothing to undo, the checks of `--undo` refuse.
         let undo = rollback::pending_undo(path).ok().flatten().filter(|it| !it.is_interrupted());
         let replaced = undo.map(|undo| State::read(&undo.directory())).transpose()?;

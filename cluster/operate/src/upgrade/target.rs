@@ -10,6 +10,7 @@ use local::choice::{
 };
 use local::command_line::{CommandLine, quote};
 use local::{files, process};
+use settings::key;
 
 use super::step::Step;
 
@@ -48,7 +49,7 @@ impl Hosts {
                 hosts: self,
                 remote: None,
                 binary: binary.display().to_string(),
-                cluster: Some(format!("--data-dir={}", path.display())),
+                cluster: Some(key!("data-dir").flag(path.display())),
             }]);
         }
         let (mut targets, cluster) = (Vec::new(), self.remote_cluster());

@@ -9,6 +9,7 @@ use run_process::supervisor::Stage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use settings::cluster::Settings;
+use settings::key;
 
 use super::listeners::Urls;
 use super::space;
@@ -46,7 +47,7 @@ impl RunFile {
         space::now_or_later(stage, "settings", with, |(record, admin, path)| async move {
             record.write(&path)?;
             // The directory's identity is that of the store in it.
-            match record.values.has("memory") {
+            match record.values.has(key!("memory")) {
                 true => Ok(()),
                 false => record_identity(&admin, &path).await,
             }

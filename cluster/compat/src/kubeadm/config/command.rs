@@ -11,6 +11,22 @@ use super::{Configuration, Role, documents, set, yaml};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
+    /// Check a coracle.yaml, or a file of kind, k3s, kubeadm or the kubelet
+    ///
+    /// The file is read as a start with --config reads it, and gets all checks that need no cluster.
+    Validate {
+        /// The file, - for standard input
+        #[arg(value_name = "FILE", required_unless_present = "config")]
+        file: Option<PathBuf>,
+        /// The file, as kubeadm takes it
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        config: Option<PathBuf>,
+        /// The command that will read the file [default: up, or the first that has the file's settings]
+        #[arg(long, value_name = "COMMAND")]
+        role: Option<settings::Role>,
+    },
+    /// Print the JSON schema of coracle.yaml, for editors
+    Schema,
     /// Print the default configuration of `init` or `join`
     Print {
         #[arg(value_parser = ["init-defaults", "join-defaults"])]
@@ -19,18 +35,7 @@ pub enum Command {
         #[arg(long, value_name = "KIND", value_parser = ["KubeletConfiguration"])]
         component_configs: Option<String>,
     },
-    /// Check a coracle.yaml or a file of kind for `up`, or a file of kubeadm for `init` or `join`
-    Validate {
-        /// The file, - for standard input
-        #[arg(value_name = "FILE", required_unless_present = "config")]
-        file: Option<PathBuf>,
-        /// The file, as kubeadm takes it
-        #[arg(long, value_name = "FILE", conflicts_with = "file")]
-        config: Option<PathBuf>,
-    },
-    /// Print the JSON schema of coracle.yaml, for editors
-    Schema,
-    /// Convert a file of an earlier version to v1beta4
+    /// Convert a file of an earlier version of kubeadm to v1beta4
     Migrate {
         #[arg(long, value_name = "FILE")]
         old_config: PathBuf,
@@ -53,11 +58,13 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             all.extend(component_configs.map(|_| super::defaults::kubelet()));
             print!("{}", render(&all));
         }
-        Command::Validate { file, config } => {
+        Command::Validate { file, config, role } => {
             let path = file.or(config).context("name the file")?;
-            let source = cluster_file::source(&path).map_err(|usage| anyhow::anyhow!(usage.0))?;
-            if cluster_file::is_cluster_file(&source) {
-                return cluster_file::validate(&source, &path);
+            let source =
+                cluster_file::config_text(&path).map_err(|usage| anyhow::anyhow!(usage.0))?;
+            if let Some(role) = role.or_else(|| cluster_file::intended_role(&source, &path)) {
+                println!("ok\n{}", cluster_file::validate(role, &source, &path)?);
+                return Ok(());
             }
             let read = Configuration::parse(&source, None);
             read.with_context(|| path.display().to_string())?.validate()?;

@@ -10,13 +10,13 @@ use controller_manager::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION};
 use local::data_dir::{self, Entry};
 use objects::fields::{entry, items, text};
 use serde_json::{Value, json};
-use settings::Record;
 use settings::api::ApiSettings;
 use settings::controllers::ControllerSettings;
 use settings::flags::declares;
 use settings::kinds::Kind;
 use settings::kubelet::upstream::Setting;
 use settings::moved::Moved;
+use settings::{Key, Record, key, keys};
 
 use crate::kubeadm::config::{documents, texts, yaml};
 use crate::moving::ENCRYPTION;
@@ -26,9 +26,13 @@ pub const CLIENT_AUTHORITIES: &str = "client-ca.crt";
 const PKI: &str = "/etc/kubernetes/pki";
 const VERSION: &str = "kubeadm.k8s.io/v1beta4";
 /// The settings that the export has in another form, or that only tell how Coracle is started.
-const CARRIED: &str = "advertise-address api-audiences cluster-cidr cluster-domain cni-conf-dir cni-watch-dir data-dir \
-    encrypt-secrets encryption-provider-config kubernetes-version no-local-volumes no-proxy node-label node-name node-taint \
-    pod-manifest-path runtime secure-port server service-account-issuer service-cluster-ip-range tls-san token-file volumes-dir";
+#[rustfmt::skip]
+const CARRIED: &[Key] = &keys![
+    "advertise-address", "api-audiences", "cluster-cidr", "cluster-domain", "cni-conf-dir", "cni-watch-dir",
+    "data-dir", "encrypt-secrets", "encryption-provider-config", "kubernetes-version", "no-local-volumes",
+    "no-proxy", "node-label", "node-name", "node-taint", "pod-manifest-path", "runtime", "secure-port", "server",
+    "service-account-issuer", "service-cluster-ip-range", "tls-san", "token-file", "volumes-dir",
+];
 
 pub struct Configuration {
     pub text: String,
@@ -90,22 +94,27 @@ impl Configuration {
             .find(|one| one["type"] == "InternalIP")
             .map(|one| text(one, "address"));
         let address =
-            values.get("advertise-address").or(internal).and_then(|text| text.parse().ok());
+            values.get(key!("advertise-address")).or(internal).and_then(|text| text.parse().ok());
         let address = address.unwrap_or_else(|| {
             local::address::advertised_address(std::net::Ipv4Addr::UNSPECIFIED.into())
         });
         let ([mut api, mut controllers, mut scheduler, mut kubelet], mut left) =
             (<[Program; 4]>::default(), Vec::new());
-        for (name, kind, items) in
-            values.entries().filter(|(name, ..)| CARRIED.split_whitespace().all(|own| own != *name))
-        {
-            match name {
+        for (key, kind, items) in values.entries().filter(|(key, ..)| !CARRIED.contains(key)) {
+            let name = key.name();
+            match key {
                 // kubeadm's probes and joins are anonymous.
-                "memory-budget" | "anonymous-auth" => left.push(name.to_owned()),
-                "scheduler-config" => scheduler.carry("config", kind, items),
-                "controller-manager-bind-address" => controllers.carry("bind-address", kind, items),
-                "scheduler-bind-address" => scheduler.carry("bind-address", kind, items),
-                _ if name == "bind-address" || declares::<ApiSettings>(name) => {
+                _ if keys!["memory-budget", "anonymous-auth"].contains(&key) => {
+                    left.push(name.to_owned())
+                }
+                _ if key == key!("scheduler-config") => scheduler.carry("config", kind, items),
+                _ if key == key!("controller-manager-bind-address") => {
+                    controllers.carry("bind-address", kind, items)
+                }
+                _ if key == key!("scheduler-bind-address") => {
+                    scheduler.carry("bind-address", kind, items)
+                }
+                _ if key == key!("bind-address") || declares::<ApiSettings>(name) => {
                     api.carry(name, kind, items)
                 }
                 _ if declares::<ControllerSettings>(name) => controllers.carry(name, kind, items),
@@ -119,7 +128,7 @@ impl Configuration {
             "kind": "ClusterConfiguration",
             "kubernetesVersion": format!("v{}.0", record.version().unwrap_or(kubernetes::Minor::NEWEST)),
             "networking": networking(record, data_dir, objects, &node)?,
-            "proxy": {"disabled": values.has("no-proxy")},
+            "proxy": {"disabled": values.has(key!("no-proxy"))},
             "apiServer": api.section(),
             "controllerManager": controllers.section(),
             "scheduler": scheduler.section(),
@@ -131,7 +140,7 @@ impl Configuration {
             published(objects, "kubeadm-config", "ClusterConfiguration")?.unwrap_or_default();
         for field in ["clusterName", "controlPlaneEndpoint", "imageRepository"] {
             // The virtual address ends with Coracle.
-            let is_gone = field == "controlPlaneEndpoint" && values.has("vip");
+            let is_gone = field == "controlPlaneEndpoint" && values.has(key!("vip"));
             if !is_gone && !text(&former, field).is_empty() {
                 cluster[field] = former[field].clone();
             }
@@ -144,7 +153,7 @@ impl Configuration {
             fields.remove("serverTLSBootstrap");
         }
         let port = values
-            .get("secure-port")
+            .get(key!("secure-port"))
             .and_then(|port| port.parse::<u16>().ok())
             .filter(|port| *port != 0);
         let init = json!({
@@ -219,10 +228,10 @@ fn networking(
     let annotated = annotated[0].map(|_| Vec::from_iter(annotated.into_iter().flatten()).join(","));
     let kept = run::traces::PodNetwork::read_file(&data_dir::runtime_path(data_dir))?
         .map(|network| network.cluster_cidr.to_string());
-    let pods = record.values.get("cluster-cidr").map(str::to_owned).or(annotated).or(kept);
+    let pods = record.values.get(key!("cluster-cidr")).map(str::to_owned).or(annotated).or(kept);
     Ok(json!({
         "serviceSubnet": texts(&services, "spec.cidrs").join(","),
         "podSubnet": pods.unwrap_or_default(),
-        "dnsDomain": record.values.get("cluster-domain").unwrap_or(dns::addon::DOMAIN),
+        "dnsDomain": record.values.get(key!("cluster-domain")).unwrap_or(dns::addon::DOMAIN),
     }))
 }

@@ -14,7 +14,7 @@ use local::progress::Progress;
 use local::{files, quote};
 use objects::fields::{at_mut, text};
 use serde_json::{Value, json};
-use settings::Record;
+use settings::{Record, key};
 use store::snapshot::{Contents, SnapshotFormat};
 
 use self::configuration::{CLIENT_AUTHORITIES, Configuration};
@@ -74,7 +74,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         configuration.text.as_bytes(),
     )?;
     // They have to join kubeadm's own, whose directory its `reset` empties.
-    if let Some(own) = record.values.get("pod-manifest-path").map(Path::new) {
+    if let Some(own) = record.values.get(key!("pod-manifest-path")).map(Path::new) {
         copy_static_pods(&super::static_pods(own)?, &staged.path().join(STATIC_PODS))?;
     }
     files::rename(staged.path(), &target)?;
@@ -86,7 +86,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             &configuration,
             &target,
             &path,
-            back.iter().any(|path| path.contains("flannel")) || record.values.has("cni-conf-dir")
+            back.iter().any(|path| path.contains("flannel"))
+                || record.values.has(key!("cni-conf-dir"))
         )
     );
     if !configuration.left.is_empty() {

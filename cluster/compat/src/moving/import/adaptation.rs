@@ -9,8 +9,8 @@ use certs::x509::Certificate;
 use controller_manager::{AWAITED_SINCE, CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 use objects::fields::{entry, items, text};
 use serde_json::Value;
-use settings::Values;
 use settings::kinds::Kind;
+use settings::{Values, key};
 
 use super::distribution::Keys;
 use crate::kubeadm::config::texts;
@@ -57,8 +57,8 @@ pub fn keep_version(minor: u32, values: &mut Values) -> anyhow::Result<Option<St
         minor <= newest,
         "the cluster has Kubernetes 1.{minor}, and this release knows 1.{newest}; use a later Coracle"
     );
-    if minor < newest && !values.has("kubernetes-version") {
-        values.set("kubernetes-version", Kind::Plain, format!("1.{}", minor.max(oldest)));
+    if minor < newest && !values.has(key!("kubernetes-version")) {
+        values.set(key!("kubernetes-version"), Kind::Plain, format!("1.{}", minor.max(oldest)));
     }
     Ok((minor < oldest).then(|| format!("the cluster has Kubernetes 1.{minor}, and becomes 1.{oldest}: check your manifests for removed APIs")))
 }
@@ -78,30 +78,38 @@ pub fn settle(
     }
     if !nodes.is_empty()
         && !nodes.contains_key(&format!("{NODES}{node}"))
-        && values.get("runtime") != Some("none")
+        && values.get(key!("runtime")) != Some("none")
     {
         notes.push(format!(
             "the cluster has no Node {node}; to take the place of one, add `-- --node-name NAME`"
         ));
     }
     if let Some(range) = objects.get("servicecidrs/kubernetes")? {
-        values.set("service-cluster-ip-range", Kind::Plain, texts(&range, "spec.cidrs").join(","));
+        values.set(
+            key!("service-cluster-ip-range"),
+            Kind::Plain,
+            texts(&range, "spec.cidrs").join(","),
+        );
     }
     let has = |path: &str| objects.get(path).map(|found| found.is_some());
-    if has("deployments/kube-system/traefik")? && values.has("ingress") && !given.has("ingress") {
-        values.take("ingress");
+    if has("deployments/kube-system/traefik")?
+        && values.has(key!("ingress"))
+        && !given.has(key!("ingress"))
+    {
+        values.take(key!("ingress"));
         notes.push(
             "Traefik goes on serving the Ingresses, so the built-in controller is off".to_owned(),
         );
     }
-    if values.has("cni-conf-dir")
-        && !values.has("local-path-class")
-        && !values.has("manifests")
+    if values.has(key!("cni-conf-dir"))
+        && !values.has(key!("local-path-class"))
+        && !values.has(key!("manifests"))
+        && !given.is_off(key!("no-proxy"))
         && !has("daemonsets/kube-system/kube-proxy")?
     {
-        values.switch_on("no-proxy");
+        values.switch_on(key!("no-proxy"));
     }
-    if values.has("no-proxy") {
+    if values.has(key!("no-proxy")) {
         notes.push(
             "the cluster has no kube-proxy; import the other hosts with `-- --no-proxy`".to_owned(),
         );
@@ -111,13 +119,13 @@ pub fn settle(
             && (path != "deployments/kube-system/local-path-provisioner"
                 || entry(one, "metadata.labels", "app.kubernetes.io/managed-by") == Some("Helm"))
     });
-    if provisioners.count() > 0 && values.take("local-path-class").is_some() {
+    if provisioners.count() > 0 && values.take(key!("local-path-class")).is_some() {
         notes.push("your own local-path-provisioner stays; import further servers with `--without local-path-class`".to_owned());
     }
     let is_built_in = |class: &Value| class["provisioner"] == objects::local_volume::PROVISIONER;
     if objects.list("storageclasses/")?.values().any(is_built_in)
-        && !given.has("no-local-volumes")
-        && values.take("no-local-volumes").is_some()
+        && !given.has(key!("no-local-volumes"))
+        && values.take(key!("no-local-volumes")).is_some()
     {
         notes.push("the cluster has a class of Coracle's local volumes, which stay on; import further servers with `--without no-local-volumes`".to_owned());
     }

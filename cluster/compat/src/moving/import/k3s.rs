@@ -11,7 +11,7 @@ use settings::cluster_file::k3s::{self, CONFIG, DATA_DIR};
 use settings::flags::{name_and_value, named_values};
 use settings::moved::Moved;
 use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
-use settings::{Role, Values};
+use settings::{Role, Values, key};
 use store::snapshot::Contents;
 
 use super::distribution::{Credentials, Distribution, Keys, Root, optional};
@@ -121,19 +121,15 @@ impl Distribution for K3s {
             _ if member.exists() => Ok(Place::Member(member)),
             Some(urls) if urls.starts_with("http") => {
                 let mut values = Values::default();
-                values.set("etcd-servers", settings::kinds::Kind::Plain, urls);
-                for ending in ["cafile", "certfile", "keyfile"] {
-                    let file = self
-                        .keys
-                        .get(&format!("datastore-{ending}"))
-                        .map(|file| self.root.at(file));
-                    file.iter().for_each(|file| {
+                values.set(key!("etcd-servers"), settings::kinds::Kind::Plain, urls);
+                for (key, setting) in k3s::DATASTORE_FILES {
+                    if let Some(file) = self.keys.get(key) {
                         values.set(
-                            &format!("etcd-{ending}"),
+                            setting,
                             settings::kinds::Kind::Plain,
-                            file.display(),
-                        )
-                    });
+                            self.root.at(file).display(),
+                        );
+                    }
                 }
                 Ok(Place::Servers(values.part()?))
             }
@@ -189,7 +185,7 @@ impl Distribution for K3s {
         });
         let path = |name: &str| self.directory.join(name).display().to_string();
         if !keys.has("default-local-storage-path") && self.directory.join("storage").is_dir() {
-            flags.add("k3s's default", "volumes-dir", &path("storage"));
+            flags.add("k3s's default", key!("volumes-dir"), &path("storage"));
         }
         if self.role == Role::Server {
             keys.add_below(k3s::Keys::of_flags([
@@ -200,7 +196,7 @@ impl Distribution for K3s {
                 ),
             ]));
             match self.token.as_deref().filter(|token| servers::is_usable_token(token)) {
-                Some(token) => flags.add("token", "token", token),
+                Some(token) => flags.add("token", key!("token"), token),
                 None => eprintln!(
                     "note: k3s's token is unknown or under 16 characters, so new hosts join with the files in the data directory"
                 ),
@@ -210,7 +206,7 @@ impl Distribution for K3s {
                 ["anonymous-auth", "authentication-config"].contains(&name_and_value(text).0)
             };
             if !keys.values("kube-apiserver-arg").iter().any(is_told) {
-                flags.add("k3s's default", "anonymous-auth", "false");
+                flags.add("k3s's default", key!("anonymous-auth"), "false");
             }
             keys.retain_values(|key, token| {
                 key != "agent-token" || servers::is_usable_token(token)
@@ -218,7 +214,7 @@ impl Distribution for K3s {
         } else if plug_in_configuration(&self.directory.join("agent/etc/cni/net.d")).is_none()
             && plug_in_configuration(&self.root.at(CNI_CONFIGS)).is_some()
         {
-            flags.add(CNI_CONFIGS, "cni-conf-dir", CNI_CONFIGS);
+            flags.add(CNI_CONFIGS, key!("cni-conf-dir"), CNI_CONFIGS);
         }
         k3s::translate(&keys, flags);
         Ok(())

@@ -11,7 +11,7 @@ use settings::cluster_file::{Flags, Part, add_kubelet_arguments};
 use settings::flags::{assignments, named_values};
 use settings::moved::Moved;
 use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
-use settings::{Role, Values};
+use settings::{Role, Values, key, keys};
 use store::snapshot::Contents;
 
 use super::Arguments;
@@ -218,8 +218,8 @@ impl Distribution for Kubeadm {
             return Ok(Place::Member(self.root.at(directory).join("member")));
         }
         let mut values = Values::default();
-        for name in ["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"] {
-            let value = self.of_api(name).last().map(|value| {
+        for name in keys!["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"] {
+            let value = self.of_api(name.name()).last().map(|value| {
                 if value.starts_with('/') {
                     self.root.at(value).display().to_string()
                 } else {
@@ -229,7 +229,7 @@ impl Distribution for Kubeadm {
             value.iter().for_each(|value| values.set(name, settings::kinds::Kind::Plain, value));
         }
         ensure!(
-            values.has("etcd-servers"),
+            values.has(key!("etcd-servers")),
             "no etcd is named in {MANIFESTS}; give --snapshot or --etcd-servers"
         );
         Ok(Place::Servers(values.part()?))
@@ -290,12 +290,12 @@ impl Distribution for Kubeadm {
             }
         }
         // A default class would take the claims that wait for volumes of the user's own.
-        flags.add("kubeadm's default", "no-local-volumes", "true");
+        flags.add("kubeadm's default", key!("no-local-volumes"), "true");
         let plug_in = plug_in_configuration(&self.root.at(CNI_CONFIGS));
         if plug_in.is_some_and(|file| {
             !file.file_name().unwrap_or_default().to_string_lossy().contains("flannel")
         }) {
-            flags.add(CNI_CONFIGS, "cni-conf-dir", CNI_CONFIGS);
+            flags.add(CNI_CONFIGS, key!("cni-conf-dir"), CNI_CONFIGS);
         }
         self.add_kubelet(flags)
     }

@@ -15,7 +15,7 @@ use objects::fields::{items, text};
 use settings::cluster_file::{Flags, Outcome};
 use settings::kinds::Kind;
 use settings::moved::{self, Moved};
-use settings::{Record, Role, Values};
+use settings::{Key, Record, Role, Values, key, keys};
 
 use super::distribution::{self, Credentials, Distribution, Keys, Root};
 use super::images::Images;
@@ -56,13 +56,13 @@ impl Plan {
         let given = given(source, arguments, data_dir)?;
         let (mut record, gates) = settings(source, &given, root)?;
         // Defaults have no key of their own in the source.
-        let is_left = |name: &str| {
-            super::is_left_out(&arguments.without, name)
-                || name == "anonymous-auth" && given.has("authentication-config")
+        let is_left = |name: Key| {
+            super::is_left_out(&arguments.without, name.name())
+                || name == key!("anonymous-auth") && given.has(key!("authentication-config"))
         };
         record.values.retain(|name| given.has(name) || !is_left(name));
         let certified = || distribution::node_name(&source.credentials().ok()?).ok();
-        let node = given.get("node-name").map(str::to_owned).or_else(certified);
+        let node = given.get(key!("node-name")).map(str::to_owned).or_else(certified);
         let node = node
             .or(record.node_name().map(str::to_owned))
             .unwrap_or_else(local::node_name::host_name);
@@ -153,9 +153,9 @@ impl Plan {
             values,
         )?);
         let built_in = BuiltIn {
-            proxy: !values.has("no-proxy"),
-            pod_network: !values.has("cni-conf-dir"),
-            local_path: values.has("local-path-class"),
+            proxy: !values.has(key!("no-proxy")),
+            pod_network: !values.has(key!("cni-conf-dir")),
+            local_path: values.has(key!("local-path-class")),
             metrics: source.of_k3s().is_some_and(|(_, has_metrics)| has_metrics),
         };
         let aside = add_ons::set_aside(objects, built_in)?;
@@ -185,10 +185,10 @@ impl Plan {
         let pair = source.credentials().ok().map(|own| own.pair);
         self.ask_for_version(server, &self.keys["ca.crt"].clone(), pair.as_ref(), is_dry)?;
         let values = &mut self.record.values;
-        values.set("server", Kind::Plain, server);
+        values.set(key!("server"), Kind::Plain, server);
         // The first server has decided both by the cluster's objects.
-        values.retain(|name| name != "ingress" && name != "cluster-cidr");
-        if values.has("token") || values.has("token-file") {
+        values.retain(|name| !keys!["ingress", "cluster-cidr"].contains(&name));
+        if values.has(key!("token")) || values.has(key!("token-file")) {
             self.keys.clear();
         } else {
             ensure!(
@@ -273,14 +273,14 @@ impl Plan {
         self.keys = source.keys(store)?;
         distribution::check(&self.keys)?;
         if let Some(file) =
-            values.take("encryption-provider-config").and_then(|mut files| files.pop())
+            values.take(key!("encryption-provider-config")).and_then(|mut files| files.pop())
         {
             self.keys.insert(ENCRYPTION, base::textfile::read(Path::new(&file))?);
         }
-        let issuers = values.take("service-account-issuer").unwrap_or(usual.issuers);
+        let issuers = values.take(key!("service-account-issuer")).unwrap_or(usual.issuers);
         let moved = Moved {
             issuers,
-            audiences: values.take("api-audiences").unwrap_or(usual.audiences),
+            audiences: values.take(key!("api-audiences")).unwrap_or(usual.audiences),
             names: Vec::new(),
         };
         let secrets =
@@ -309,7 +309,7 @@ impl Plan {
     ) -> anyhow::Result<()> {
         if arguments.no_images
             || self.record.cri_endpoint().is_some()
-            || matches!(self.record.values.get("runtime"), Some("hollow" | "none"))
+            || matches!(self.record.values.get(key!("runtime")), Some("hollow" | "none"))
         {
             return Ok(());
         }
@@ -339,19 +339,14 @@ impl Plan {
             anyhow::bail!(
                 "{} is missing, which --{} names; put it there, or add --without {1}",
                 input.path.display(),
-                input.setting
+                input.key()
             );
         }
         self.record.check()
     }
 
     pub fn print(&self) {
-        let mut shown = self.record.values.clone();
-        self.record
-            .values
-            .entries()
-            .filter(|(_, kind, _)| *kind == Kind::Secret)
-            .for_each(|(name, ..)| shown.set(name, Kind::Plain, "(withheld)"));
+        let shown = self.record.values.redacted();
         let settings = ("settings", shown.words().join(&format!("\n{:11}", "")));
         for (name, text) in self.lines.iter().chain([&settings]) {
             println!(
@@ -380,11 +375,12 @@ fn given(
             .chain(items.is_empty().then_some("true"))
             .for_each(|item| flags.add(&field, name, item));
     }
-    flags.add("the data directory", "data-dir", &data_dir.to_string_lossy());
-    if !source.static_pods()?.is_empty() && !typed.has("pod-manifest-path") {
+    typed.switched_off().for_each(|key| flags.add(&format!("--{key}"), key, "false"));
+    flags.add("the data directory", key!("data-dir"), &data_dir.to_string_lossy());
+    if !source.static_pods()?.is_empty() && !typed.has(key!("pod-manifest-path")) {
         flags.add(
             "static pods",
-            "pod-manifest-path",
+            key!("pod-manifest-path"),
             &data_dir.join(static_pods()).to_string_lossy(),
         );
     }
@@ -399,7 +395,7 @@ fn settings(
 ) -> anyhow::Result<(Record, findings::Gates)> {
     let mut winners = given.clone();
     // A further name must not cost the former ones.
-    let further = winners.take("tls-san").unwrap_or_default();
+    let further = winners.take(key!("tls-san")).unwrap_or_default();
     let mut flags = Flags::new(source.role(), Path::new("/")).yielding_to(winners.clone());
     source.add_settings(&mut flags)?;
     let former =
@@ -409,15 +405,15 @@ fn settings(
     for name in
         names.filter(|name| settings::flags::alternative_name(name).is_ok() && !is_usual(name))
     {
-        flags.add("the API's certificate", "tls-san", &name);
+        flags.add("the API's certificate", key!("tls-san"), &name);
     }
     let gates = flags.take_gates();
     let Outcome { mut values, verdict, .. } = flags.finish();
     let warnings = verdict.map_err(left_behind)?;
     warnings.iter().for_each(|warning| eprintln!("warning: {}", output::error_text(warning)));
     values.overlay(winners);
-    if values.has("token-file") {
-        values.take("token");
+    if values.has(key!("token-file")) {
+        values.take(key!("token"));
     }
     let mut record = Record { role: source.role(), values };
     for input in record.inputs().iter().filter(|input| root.at(&input.path).exists()) {

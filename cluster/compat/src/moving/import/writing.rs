@@ -10,7 +10,7 @@ use local::files;
 use local::progress::Progress;
 use operate::Staging;
 use serde_json::{Value, json};
-use settings::{Record, Role};
+use settings::{Record, Role, key};
 use store::snapshot::SnapshotFormat;
 
 use super::plan::{self, Plan};
@@ -20,7 +20,7 @@ use crate::kubeadm::{process, yaml};
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 
 fn command(role: Role, data_dir: &Path) -> Vec<String> {
-    vec![role.name().to_owned(), format!("--config={}", Entry::Imported.at(data_dir).display())]
+    vec![role.name().to_owned(), key!("config").flag(Entry::Imported.at(data_dir).display())]
 }
 
 /// Admits a directory without a cluster, and what an interrupted import has left: a cluster that has never started.
@@ -108,13 +108,13 @@ fn settings_file(record: &Record, data_dir: &Path) -> String {
     let mut values = record.values.clone();
     values.overlay(record.values.relative_to(data_dir));
     let flags =
-        values.entries().filter(|(name, ..)| *name != "data-dir").map(|(name, _, items)| {
+        values.entries().filter(|(name, ..)| *name != key!("data-dir")).map(|(name, _, items)| {
             let value = match items {
                 [] => json!(true),
                 [only] => json!(only),
                 _ => json!(items),
             };
-            (name, value)
+            (name.name(), value)
         });
     yaml(
         &json!({"apiVersion": settings::cluster_file::API_VERSION, "kind": "Cluster", "flags": Value::from_iter(flags)}),

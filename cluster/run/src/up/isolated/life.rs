@@ -16,6 +16,7 @@ use run_process::host::sudo_user::KubeconfigCopy;
 use run_process::stop::Stopper;
 use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
+use settings::key;
 
 use super::ports::Ports;
 use crate::checkup;
@@ -36,7 +37,7 @@ pub fn run(
     renew_contexts: RenewContexts,
 ) -> anyhow::Result<()> {
     let mut options = options.clone();
-    if !options.record.values.has("bind-address") {
+    if !options.record.values.has(key!("bind-address")) {
         options.bind_address = Ipv4Addr::LOCALHOST.into();
     }
     let roster = choice::settle(Roster::read(data_dir.path())?, &options)?;

@@ -14,6 +14,7 @@ use run_process::endpoint::Address;
 use run_process::inside::API_PORT;
 use run_process::supervisor::Stage;
 use settings::cluster::Settings;
+use settings::key;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -57,9 +58,9 @@ impl Ports {
                 let socket = ingress.sockets.get(&NodePort::socket_name(usual));
                 let socket: OwnedFd = socket.context("the Ingress has no port")?.try_clone()?;
                 ingress_flags.push(match usual {
-                    HTTP => format!("--ingress-http-port={bound}"),
-                    HTTPS => format!("--ingress-https-port={bound}"),
-                    _ => format!("--gateway-port={bound}"),
+                    HTTP => key!("ingress-http-port").flag(bound),
+                    HTTPS => key!("ingress-https-port").flag(bound),
+                    _ => key!("gateway-port").flag(bound),
                 });
                 of_nodes.push((Published::of_listener(socket), (address(1), bound).into()));
             }
