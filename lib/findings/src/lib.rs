@@ -16,4 +16,4 @@ pub use gates::Gates;
 pub use syntax::{syntax_error, without_last_mark};
 pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};
-pub use yaml::{Yaml, YamlError, YamlNode, parse_yaml, parse_yaml_tree};
+pub use yaml::{Yaml, YamlError, YamlNode, parse_yaml, parse_yaml_tree, yaml_text};

@@ -177,7 +177,7 @@ struct Located {
 
 fn parse(text: &str) -> Result<BTreeMap<String, Located>, YamlError> {
     let root = findings::parse_yaml_tree(text)?;
-    match Node::from_yaml(&root)? {
+    match Node::from_yaml(&root, text)? {
         Node::Null => Ok(BTreeMap::new()),
         Node::Map(map) => Ok(map),
         Node::Scalar(_) | Node::List(_) => Err(YamlError::at(&root, "expected mapping start")),
@@ -185,7 +185,7 @@ fn parse(text: &str) -> Result<BTreeMap<String, Located>, YamlError> {
 }
 
 impl Node {
-    fn from_yaml(node: &YamlNode) -> Result<Self, YamlError> {
+    fn from_yaml(node: &YamlNode, document: &str) -> Result<Self, YamlError> {
         Ok(match &node.value {
             Yaml::Null => Self::Null,
             Yaml::Bool(value) => Self::Scalar(value.to_string()),
@@ -197,7 +197,7 @@ impl Node {
             Yaml::List(items) => {
                 let mut list = Vec::new();
                 for item in items {
-                    let Self::Scalar(text) = Self::from_yaml(item)? else {
+                    let Self::Scalar(text) = Self::from_yaml(item, document)? else {
                         return Err(YamlError::at(item, "a list holds plain values"));
                     };
                     list.push(text);
@@ -207,8 +207,9 @@ impl Node {
             Yaml::Map(entries) => {
                 let mut map = BTreeMap::new();
                 for (key, child) in entries {
-                    let value = Self::from_yaml(child)?;
-                    map.insert(key.clone(), Located { value, line: child.defined.line() });
+                    let key = findings::yaml_text(key, document)?;
+                    let value = Self::from_yaml(child, document)?;
+                    map.insert(key.to_owned(), Located { value, line: child.defined.line() });
                 }
                 Self::Map(map)
             }

@@ -8,5 +8,5 @@ mod reader;
 mod tree;
 
 pub use error::YamlError;
-pub use reader::parse_yaml;
+pub use reader::{parse_yaml, yaml_text};
 pub use tree::{Yaml, YamlNode, parse_yaml_tree};

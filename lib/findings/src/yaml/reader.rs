@@ -2,10 +2,10 @@
 
 use std::slice;
 
-use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, Visitor};
 use serde::{Deserializer, forward_to_deserialize_any};
 
+use super::tree::without_bom;
 use super::{Yaml, YamlError, YamlNode, parse_yaml_tree};
 
 /// Parses one document into structs, maps, lists, options and scalars; enums and newtypes are not supported.
@@ -13,10 +13,14 @@ use super::{Yaml, YamlError, YamlNode, parse_yaml_tree};
 /// A string gets an unquoted scalar as it is written, so `password: 007` keeps its zeros. A boolean may be quoted, and
 /// null reads as an empty list or map.
 pub fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
-    // The tree's positions have to count from the start of `source`.
-    let source = text.trim_start_matches('\u{feff}');
+    let source = without_bom(text);
     let root = parse_yaml_tree(source)?;
     T::deserialize(Reader { node: &root, source }).map_err(|error| error.or_at(&root))
+}
+
+/// Reads a node of `document` as a string. An unquoted scalar keeps its spelling.
+pub fn yaml_text<'a>(node: &'a YamlNode, document: &'a str) -> Result<&'a str, YamlError> {
+    Reader { node, source: without_bom(document) }.text()
 }
 
 #[derive(Clone, Copy)]
@@ -105,6 +109,10 @@ impl<'a> Deserializer<'a> for Reader<'a> {
         self.deserialize_str(visitor)
     }
 
+    fn deserialize_identifier<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, YamlError> {
+        self.deserialize_str(visitor)
+    }
+
     fn deserialize_option<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, YamlError> {
         if let Yaml::Null = self.node.value {
             visitor.visit_none()
@@ -133,7 +141,7 @@ impl<'a> Deserializer<'a> for Reader<'a> {
     forward_to_deserialize_any! {
         <W: Visitor<'a>>
         i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char bytes byte_buf unit unit_struct
-        newtype_struct tuple tuple_struct enum identifier ignored_any
+        newtype_struct tuple tuple_struct enum ignored_any
     }
 }
 
@@ -155,7 +163,7 @@ impl<'a> SeqAccess<'a> for Items<'a> {
 }
 
 struct Entries<'a> {
-    rest: slice::Iter<'a, (String, YamlNode)>,
+    rest: slice::Iter<'a, (YamlNode, YamlNode)>,
     /// The value of the last key that was read.
     current: Reader<'a>,
 }
@@ -169,7 +177,7 @@ impl<'a> MapAccess<'a> for Entries<'a> {
     ) -> Result<Option<S::Value>, YamlError> {
         let Some((key, node)) = self.rest.next() else { return Ok(None) };
         self.current.node = node;
-        seed.deserialize(StrDeserializer::new(key)).map(Some)
+        Reader { node: key, ..self.current }.read(seed).map(Some)
     }
 
     fn next_value_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<S::Value, YamlError> {
@@ -181,6 +189,7 @@ impl<'a> MapAccess<'a> for Entries<'a> {
 mod tests {
     use std::collections::BTreeMap;
 
+    use serde::de::IgnoredAny;
     use serde_json::{Value, json};
 
     use super::*;
@@ -207,6 +216,13 @@ mod tests {
         assert_eq!(value["b"], json!({"value": 1, "2": false, "c": [-1, "1", 1.5, null]}));
         assert_eq!(parse_yaml::<Value>("# empty\n").unwrap(), Value::Null);
         assert!(parse_yaml::<Value>("a: .inf").is_err());
+    }
+
+    #[test]
+    fn a_part_that_is_ignored_may_have_keys_of_any_type() {
+        let text = "007: {null: a, !!int 1: b, [c]: d}";
+        assert!(parse_yaml::<BTreeMap<String, IgnoredAny>>(text).unwrap().contains_key("007"));
+        assert!(parse_yaml::<Value>(text).is_err());
     }
 
     #[test]

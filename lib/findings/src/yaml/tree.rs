@@ -23,8 +23,8 @@ pub enum Yaml {
     Float(f64),
     Text(String),
     List(Vec<YamlNode>),
-    /// The entries in the order of the document.
-    Map(Vec<(String, YamlNode)>),
+    /// The entries in the order of the document. A key may be of any type.
+    Map(Vec<(YamlNode, YamlNode)>),
 }
 
 /// Parses one document. An empty one is null.
@@ -34,9 +34,14 @@ pub fn parse_yaml_tree(text: &str) -> Result<YamlNode, YamlError> {
         emit_comments: false,
         non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
     };
-    let root: Option<YamlNode> = serde_saphyr::from_str_with_options(text, options)
+    let root: Option<YamlNode> = serde_saphyr::from_str_with_options(without_bom(text), options)
         .map_err(|error| YamlError::new(error.to_string(), error.location()))?;
     Ok(root.unwrap_or(Spanned::new(Yaml::Null, Location::UNKNOWN, Location::UNKNOWN)))
+}
+
+/// The text within which the tree's positions count.
+pub(super) fn without_bom(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}')
 }
 
 impl<'de> Deserialize<'de> for Yaml {
