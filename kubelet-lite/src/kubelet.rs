@@ -13,6 +13,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use base::spare::Spare;
 use client::EventRecorder;
 use futures::future::BoxFuture;
@@ -224,7 +225,7 @@ impl Kubelet {
             source
                 .iter()
                 .flat_map(|source| manifest::read(source, node, &Manifests::new()))
-                .collect(),
+                .collect_map(),
         );
         let pods = Pods {
             shared: shared.clone(),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
 
+use base::order::Order;
 use container_runtime::image::Reference;
 use serde_json::Value;
 
@@ -68,7 +69,7 @@ pub fn prune(
     let unused = all.into_iter().enumerate().filter(|(at, _)| !kept.contains(at));
     let mut removed: Vec<Listed> = unused.map(|(_, listed)| listed).collect();
     // Indexes first, so that an interruption leaves none without its manifests.
-    removed.sort_by_key(|listed| listed.children.is_empty());
+    removed.order_by_key(|listed| listed.children.is_empty());
     for listed in &removed {
         storage.remove(&lock, listed)?;
     }

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use base::file::{self, Survives};
+use base::order::Order;
 
 use crate::error::Error;
 use crate::manifest::Manifest;
@@ -218,7 +219,7 @@ impl Storage {
 
     pub fn repositories(&self) -> Result<Vec<Repository>, Error> {
         let mut repositories = names(&self.root.join("repositories"), Repository::of_file)?;
-        repositories.sort();
+        repositories.order();
         Ok(repositories)
     }
 

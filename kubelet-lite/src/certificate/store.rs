@@ -11,6 +11,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use base::file::{self, Survives};
+use base::order::Order;
 use certs::x509::{Certificate, PrivateKey};
 use jiff::Timestamp;
 
@@ -91,7 +92,7 @@ impl Store {
             .filter_map(|name| name.into_string().ok())
             .filter(|name| name.starts_with(&prefix) && name.ends_with(".pem") && name != current)
             .collect();
-        dated.sort_unstable();
+        dated.order();
         dated.truncate((dated.len() + 1).saturating_sub(KEPT));
         for name in dated {
             let _ = fs::remove_file(self.directory.join(name));

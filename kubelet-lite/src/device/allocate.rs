@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
+
 use super::holdings::{Grant, Holdings};
 use super::inventory::{self, Plugin};
 use super::messages::{AllocateResponse, Candidates, DeviceIds, IdsOfContainer, PreferenceRequest};
@@ -27,10 +29,10 @@ pub(super) async fn allocate(
             continue;
         }
         let plugin = plugin(shared, &resource)?;
-        let taken: Ids = others.iter().flat_map(|other| other.ids(&resource)).collect();
+        let taken: Ids = others.iter().flat_map(|other| other.ids(&resource)).collect_set();
         let mut pool = Pool {
             free: &plugin.healthy - &taken,
-            reusable: &plugin.healthy & &held.ids(&resource).collect(),
+            reusable: &plugin.healthy & &held.ids(&resource).collect_set(),
         };
         let granted = grant(&plugin, pod, &resource, &mut pool).await;
         grants.extend(granted.map_err(|error| format!("{resource}: {error}"))?);

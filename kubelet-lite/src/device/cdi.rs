@@ -1,9 +1,9 @@
 //! The Container Device Interface, for a runtime that does not know it: files on the node say what a
 //! container needs for a device such as `example.com/gpu=0`.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use base::order::CollectOrdered;
 use objects::decode::{Format, decode};
 use objects::fields::{at, items, text, text_or};
 use serde_json::Value;
@@ -20,7 +20,7 @@ const HOOK_TIMEOUT_SECONDS: u32 = 30;
 pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(), String> {
     let lists = config.annotations.iter().filter(|(key, _)| key.starts_with(ANNOTATION));
     let annotated = lists.flat_map(|(_, list)| list.split(',')).map(str::to_owned);
-    let names: BTreeSet<_> = annotated.chain(config.cdi_devices.drain(..)).collect();
+    let names = annotated.chain(config.cdi_devices.drain(..)).collect_set();
     if names.is_empty() {
         return Ok(());
     }

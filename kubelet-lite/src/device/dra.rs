@@ -1,9 +1,10 @@
 //! Dynamic resource allocation on the node: drivers prepare the claims that the scheduler has allocated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use prost::Message;
 use serde_json::json;
 
@@ -68,7 +69,7 @@ pub(super) async fn prepare(
         let uid = metadata.uid.unwrap_or_default();
         let claim = Claim { namespace: pod.namespace().to_owned(), uid, name: name.to_owned() };
         let results = &status.allocation.devices.results;
-        let drivers: BTreeSet<_> = results.iter().map(|result| &result.driver).collect();
+        let drivers = results.iter().map(|result| &result.driver).collect_set();
         for driver in drivers {
             let devices = prepare_with(shared, pod, driver, &claim, held).await?;
             for (container, request) in &users {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use prost::Message;
 use tokio::sync::Mutex;
 
@@ -79,8 +80,11 @@ pub async fn follow(shared: &Shared, resource: &str, client: Client) -> Result<(
     let mut _registered = None;
     while let Some(DeviceList { devices }) = lists.message().await.map_err(failed)? {
         let total = devices.len();
-        let healthy =
-            devices.into_iter().filter(|one| one.health == "Healthy").map(|one| one.id).collect();
+        let healthy = devices
+            .into_iter()
+            .filter(|one| one.health == "Healthy")
+            .map(|one| one.id)
+            .collect_set();
         let plugin = Plugin { client: client.clone(), options: options.clone(), healthy, total };
         _registered = Some(shared.devices.plugins.add(resource, plugin));
     }
@@ -124,7 +128,7 @@ pub async fn report(shared: &Shared) {
     loop {
         match known(&shared.layout) {
             Ok(names) => {
-                let counts = names.into_iter().map(count).collect();
+                let counts = names.into_iter().map(count).collect_map();
                 if shared.observe(|node| node.devices = counts) {
                     shared.pods.retry_all();
                 }

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
+
 use super::policy::STORE_FREE_DISK_BYTES;
 
 /// The disk at one time, in bytes.
@@ -27,7 +29,7 @@ impl Sample {
             let former = before.pods.get(uid).filter(|_| is_outpaced || is_out_of_reach);
             (uid.clone(), used.saturating_sub(former.copied().unwrap_or(0)))
         };
-        self.pods.iter().map(count).collect()
+        self.pods.iter().map(count).collect_map()
     }
 
     fn of_pods(&self) -> u64 {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base::order::CollectOrdered;
 use client::EventType::Warning;
 
 use super::cause::Sample;
@@ -201,7 +202,7 @@ async fn measure_pods(shared: &Shared, signal: Signal) -> Vec<(Arc<Handle>, u64)
 /// `available` is from before the pods' measurement, so that what they have written since is not blamed on others.
 fn sample(available: u64, uses: &[(Arc<Handle>, u64)]) -> Sample {
     let pods = uses.iter().map(|(handle, used)| (handle.pod().uid().to_owned(), *used));
-    Sample { available, pods: pods.collect() }
+    Sample { available, pods: pods.collect_map() }
 }
 
 /// The pod that goes first, and its use of the resource. `spares`: no other shortage of the disk evicts small pods.

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use base::order::Order;
+
 use super::signal::Reading;
 use super::{Policy, Signal};
 use crate::node::observed::Pressure;
@@ -63,7 +65,7 @@ impl Tracker {
                 });
             }
         }
-        shortages.sort_by_key(|shortage| (shortage.signal, shortage.is_soft));
+        shortages.order_by_key(|shortage| (shortage.signal, shortage.is_soft));
         shortages.dedup_by(|later, first| later.is_like(first));
         // XFS and ZFS make inodes from free blocks, so a disk without any lacks inodes too.
         let is_full =

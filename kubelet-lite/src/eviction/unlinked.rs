@@ -5,6 +5,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use base::order::CollectOrdered;
+
 /// Descriptors that are looked at in one process.
 const MAX_DESCRIPTORS: usize = 65_536;
 
@@ -25,7 +27,7 @@ impl Unlinked {
             let mounts = fs::read(entry.path().join("mountinfo")).ok()?;
             let mounts = String::from_utf8_lossy(&mounts);
             let sources = mounts.lines().filter_map(|line| line.split(' ').nth(3));
-            Some((sources.map(str::to_owned).collect(), files))
+            Some((sources.map(str::to_owned).collect_set(), files))
         };
         Self(fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(of_process).collect())
     }

@@ -1,7 +1,8 @@
 //! The annotations by which a pod's author ends its hollow containers. Pure.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use base::order::CollectOrdered;
 
 use super::Exit;
 use crate::pod::types::{Pod, RestartPolicy};
@@ -33,8 +34,8 @@ pub fn read(pod: &Pod) -> (Option<Exit>, Vec<Fault>) {
     // In the order of their names, the present spelling comes later and wins.
     let own = all.filter(|(name, _)| name.starts_with(PREFIX) || name.starts_with(FORMER_PREFIX));
     let own =
-        BTreeMap::from_iter(own.map(|(name, text)| (name.replace(FORMER_PREFIX, PREFIX), text)));
-    for (name, &text) in &own {
+        own.map(|(name, text)| (name.replace(FORMER_PREFIX, PREFIX), text.clone())).collect_map();
+    for (name, text) in &own {
         match name.as_str() {
             RUN_SECONDS => match text.parse() {
                 Ok(parsed) => seconds = Some(Duration::from_secs(parsed)),

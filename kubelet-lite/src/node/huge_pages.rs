@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use base::order::CollectOrdered;
 use objects::quantity::Quantity;
 
 use crate::eviction::quantity;
@@ -26,7 +27,7 @@ pub fn read(directory: &Path) -> Pools {
         let pages = fs::read_to_string(entry.path().join("nr_hugepages")).ok()?;
         Some((page, page.saturating_mul(pages.trim().parse().ok()?)))
     };
-    fs::read_dir(directory).into_iter().flatten().flatten().filter_map(pool).collect()
+    fs::read_dir(directory).into_iter().flatten().flatten().filter_map(pool).collect_map()
 }
 
 /// Such as `hugepages-2Mi`.
@@ -37,7 +38,9 @@ pub fn resource(page_bytes: u64) -> String {
 /// The limits of a cgroup that has `amount` of each resource. As upstream, what it does not ask for is 0.
 pub fn limits(pools: &Pools, amount: impl Fn(&str) -> i64) -> BTreeMap<String, u64> {
     let filled = pools.iter().filter(|(_, bytes)| **bytes > 0);
-    filled.map(|(page, _)| (kernel_name(*page), amount(&resource(*page)).unsigned_abs())).collect()
+    filled
+        .map(|(page, _)| (kernel_name(*page), amount(&resource(*page)).unsigned_abs()))
+        .collect_map()
 }
 
 fn kernel_name(page_bytes: u64) -> String {

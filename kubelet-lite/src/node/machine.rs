@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use base::memory::meminfo;
+use base::order::CollectOrdered;
 
 use super::huge_pages;
 use crate::eviction::{Signal, quantity};
@@ -65,12 +66,14 @@ impl Capacity {
             format!("{}m", self.milli_cpu)
         };
         let kibibytes = |bytes: u64| format!("{}Ki", bytes / 1024);
-        let mut list = BTreeMap::from([
+        let mut list = [
             ("cpu".to_owned(), cpu),
             ("memory".to_owned(), kibibytes(self.memory_bytes)),
             ("ephemeral-storage".to_owned(), kibibytes(self.ephemeral_storage_bytes)),
             ("pods".to_owned(), self.pods.to_string()),
-        ]);
+        ]
+        .into_iter()
+        .collect_map();
         for (page, bytes) in &self.huge_pages {
             list.insert(huge_pages::resource(*page), quantity(*bytes).to_string());
         }

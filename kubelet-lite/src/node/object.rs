@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::Order;
 use client::light::{Node, NodeCondition};
 use serde_json::{Value, json};
 
@@ -94,7 +95,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
 /// The largest first, as upstream.
 fn image_list(images: &[Image]) -> Vec<Value> {
     let mut images: Vec<&Image> = images.iter().collect();
-    images.sort_by_key(|image| std::cmp::Reverse(image.size_bytes));
+    images.order_by_key(|image| std::cmp::Reverse(image.size_bytes));
     let names =
         |image: &Image| image.digests.iter().chain(&image.tags).cloned().collect::<Vec<_>>();
     images

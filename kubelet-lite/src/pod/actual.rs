@@ -1,5 +1,7 @@
 //! Observed state of one pod: its sandboxes and containers in the runtime.
 
+use base::order::Order;
+
 use super::restart_all::Restart;
 use super::status::PodStatus;
 use super::types::{Container as Spec, Pod, RestartPolicy};
@@ -15,8 +17,8 @@ pub struct Actual {
 
 impl Actual {
     pub fn new(mut sandboxes: Vec<Sandbox>, mut containers: Vec<Container>) -> Self {
-        sandboxes.sort_by_key(|sandbox| (sandbox.attempt, sandbox.created_at));
-        containers.sort_by_key(|container| (container.attempt, container.created_at));
+        sandboxes.order_by_key(|sandbox| (sandbox.attempt, sandbox.created_at));
+        containers.order_by_key(|container| (container.attempt, container.created_at));
         Self { sandboxes, containers, restart: None }
     }
 

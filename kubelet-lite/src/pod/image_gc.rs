@@ -2,8 +2,9 @@
 //!
 //! Only pulled images go: an imported one may have no registry to come back from.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
+
+use base::order::{CollectOrdered, Order};
 
 use super::shared::Shared;
 use crate::runtime::Error;
@@ -59,7 +60,7 @@ pub async fn run(shared: &Shared) {
 pub async fn free(shared: &Shared, bytes: u64) -> Result<(), Error> {
     let runtime = &shared.config.runtime;
     let policy = &shared.config.policy.images;
-    let mut names = BTreeSet::from_iter(policy.pinned.iter().cloned());
+    let mut names = policy.pinned.iter().cloned().collect_set();
     for pod in shared.pods.all().iter().map(|handle| handle.pod()) {
         let containers = pod.spec.all_containers().chain(&pod.spec.ephemeral_containers);
         names.extend(containers.map(|container| container.image.clone()));
@@ -95,7 +96,7 @@ fn excess(policy: &ImageGc, size: u64, available: u64) -> Option<u64> {
 
 /// The oldest first, until they add up to `bytes`.
 fn choose(policy: &ImageGc, mut images: Vec<Unused>, mut bytes: u64) -> Vec<String> {
-    images.sort_by_key(|image| image.age);
+    images.order_by_key(|image| image.age);
     let mut chosen = Vec::new();
     while let Some(image) =
         images.pop().filter(|image| bytes > 0 && image.age >= Some(policy.min_age))

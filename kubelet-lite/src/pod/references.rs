@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::light::{ConfigMap, Secret};
 use futures::StreamExt;
 use kube::runtime::{WatchStreamExt, watcher};
@@ -171,11 +172,11 @@ impl ReferenceCache {
 
 fn config_map_values(map: ConfigMap) -> Values {
     let text = map.data.into_iter().map(|(key, value)| (key, value.into_bytes()));
-    text.chain(map.binary_data.into_iter().map(|(key, value)| (key, value.0))).collect()
+    text.chain(map.binary_data.into_iter().map(|(key, value)| (key, value.0))).collect_map()
 }
 
 fn secret_values(secret: Secret) -> Values {
-    secret.data.into_iter().map(|(key, value)| (key, value.0)).collect()
+    secret.data.into_iter().map(|(key, value)| (key, value.0)).collect_map()
 }
 
 struct Feed {

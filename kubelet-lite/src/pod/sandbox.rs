@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 
+use base::order::CollectOrdered;
+
 use super::shared::Shared;
 use super::types::{Pod, PodDnsConfig};
 use super::{qos, rejection};
@@ -86,7 +88,7 @@ pub fn config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxConfig,
         host_pid: spec.host_pid,
         host_ipc: spec.host_ipc,
         share_process_namespace: spec.share_process_namespace,
-        sysctls: sysctls.map(|sysctl| (sysctl.name.clone(), sysctl.value.clone())).collect(),
+        sysctls: sysctls.map(|sysctl| (sysctl.name.clone(), sysctl.value.clone())).collect_map(),
         log_directory: shared.layout.pod_logs(pod),
         resources: qos::pod_resources(pod),
         pids_limit: shared.config.policy.pod_pids_limit,
@@ -183,7 +185,7 @@ fn merge(mut base: DnsConfig, own: &PodDnsConfig) -> DnsConfig {
             Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
             None => (option.clone(), None),
         })
-        .collect();
+        .collect_map();
     options.extend(own.options.iter().map(|option| (option.name.clone(), option.value.clone())));
     let text = |(name, value): (String, Option<String>)| match value {
         Some(value) => format!("{name}:{value}"),

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use base::order::Order;
 use objects::view::view;
 use serde::Deserialize;
 
@@ -33,7 +34,7 @@ pub fn variables(services: &[Service], namespace: &str, links: bool) -> Vec<(Str
         .filter(|service| is_master(service) || (links && service.namespace == namespace))
         .collect();
     // The namespace's own comes last, so that it wins.
-    chosen.sort_by_key(|service| (service.namespace == namespace, service.name.as_str()));
+    chosen.order_by_key(|service| (service.namespace == namespace, service.name.as_str()));
     let mut out: Vec<(String, String)> = Vec::new();
     let mut places = HashMap::new();
     for (name, value) in chosen.into_iter().flat_map(of_service) {

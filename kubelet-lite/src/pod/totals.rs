@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use objects::quantity::{Format, Quantity};
 
 use super::qos;
@@ -62,7 +63,7 @@ fn summed<'a>(lists: impl Iterator<Item = &'a List>, total: impl Fn(&str) -> Opt
         };
         Some((name.clone(), quantity.to_string()))
     });
-    totals.collect()
+    totals.collect_map()
 }
 
 #[cfg(test)]

@@ -43,7 +43,8 @@ pub(super) async fn metrics(State(nodes): State<Nodes>, headers: HeaderMap) -> A
 
 async fn add_pods(page: &mut Page, node: &NodeHandle) -> Result<(), Error> {
     let sandboxes = node.metrics.call("list_podsandbox", node.runtime.list_pod_sandboxes()).await?;
-    let mut containers = BTreeMap::from([("running", 0_u64)]);
+    let mut containers = BTreeMap::new();
+    containers.insert("running", 0_u64);
     let listed = node.metrics.call("list_containers", node.runtime.list_containers(None)).await?;
     for container in listed {
         *containers.entry(state_label(container.state)).or_default() += 1;

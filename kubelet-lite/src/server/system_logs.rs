@@ -10,6 +10,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
+use base::order::Order;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use rustix::fs::{CWD, OFlags};
 use tokio::io::AsyncReadExt;
@@ -87,7 +88,7 @@ fn open(root: &Path, relative: &str) -> io::Result<Found> {
         let slash = if entry.file_type().is_ok_and(|kind| kind.is_dir()) { "/" } else { "" };
         names.push(format!("{}{slash}", entry.file_name().to_string_lossy()));
     }
-    names.sort();
+    names.order();
     Ok(Found::Directory(names))
 }
 

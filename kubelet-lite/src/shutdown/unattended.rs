@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use base::file::{self, Survives};
+use base::order::CollectOrdered;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -64,7 +65,7 @@ impl StopRecord {
             is_critical: pod.is_critical(),
             is_task: is_task(pod),
             sidecars: sidecars.map(|spec| spec.name.clone()).collect(),
-            pre_stop: pod.spec.all_containers().filter_map(hook).collect(),
+            pre_stop: pod.spec.all_containers().filter_map(hook).collect_map(),
         })?;
         let path = layout.stop_record(pod.uid());
         // Containers do not outlive the host, so the file need not.

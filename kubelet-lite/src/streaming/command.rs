@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use futures::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::json;
@@ -48,7 +49,7 @@ pub fn service(verb: Verb, stdio: Stdio, version: u8, start: Start) -> Service {
     let first = (1..).find(|number| wanted[*number]);
     let planned = (0..STREAMS.len()).filter(|number| wanted[*number]).map(|number| Planned {
         number: number as u8,
-        headers: [("streamtype".to_owned(), STREAMS[number].to_owned())].into(),
+        headers: [("streamtype".to_owned(), STREAMS[number].to_owned())].into_iter().collect_map(),
         greeting: (Some(number) == first).then(Vec::new),
     });
     Service {

@@ -13,6 +13,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use base::file::{list, optional, parent, sync_directory};
+use base::order::Order;
 use objects::local_volume::PREFIX;
 
 use crate::eviction::{Policy, Signal};
@@ -77,7 +78,7 @@ impl Bin {
     pub fn contents(&self) -> io::Result<Vec<Kept>> {
         let entries = list(&self.directory())?;
         let mut all = Vec::from_iter(entries.iter().filter_map(|it| Kept::parse(it.to_str()?)));
-        all.sort();
+        all.order();
         Ok(all)
     }
 

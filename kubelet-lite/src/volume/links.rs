@@ -84,7 +84,13 @@ fn names(directory: &Path) -> io::Result<BTreeSet<OsString>> {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
             Ok(BTreeSet::new())
         }
-        entries => entries?.map(|entry| Ok(entry?.file_name())).collect(),
+        entries => {
+            let mut names = BTreeSet::new();
+            for entry in entries? {
+                names.insert(entry?.file_name());
+            }
+            Ok(names)
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
+use base::order::CollectOrdered;
 use client::EventType::Warning;
 use client::light::Volume;
 use client::local_volume::{self, HOLDS_VOLUMES, Step};
@@ -199,7 +200,11 @@ async fn list_bin(shared: &Shared, bin: Bin, sizes: &mut Sizes) -> Option<Listed
     *sizes = blocking(move || {
         let size = |kept: &Kept| known.get(kept).copied().unwrap_or_else(|| usage(&bin.path(kept)));
         // The sweep has reported a bin that cannot be read.
-        bin.contents().unwrap_or_default().iter().map(|kept| (kept.clone(), size(kept))).collect()
+        bin.contents()
+            .unwrap_or_default()
+            .iter()
+            .map(|kept| (kept.clone(), size(kept)))
+            .collect_map()
     })
     .await;
     let listed = sizes.iter().map(|(kept, &bytes)| {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use objects::view::view;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
@@ -40,7 +41,7 @@ fn present<'de, D: Deserializer<'de>>(
     members: D,
 ) -> Result<BTreeMap<String, IgnoredAny>, D::Error> {
     let members = BTreeMap::<String, Option<IgnoredAny>>::deserialize(members)?;
-    Ok(members.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
+    Ok(members.into_iter().filter_map(|(name, value)| Some((name, value?))).collect_map())
 }
 
 impl Volume {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use base::order::CollectOrdered;
 use tokio::sync::mpsc;
 
 use super::cgroup;
@@ -39,7 +40,7 @@ impl Runtime for Containers {
             mount_options: true,
             image_mounts: false,
         };
-        self.config.handlers.names().map(|name| (name.to_owned(), features)).collect()
+        self.config.handlers.names().map(|name| (name.to_owned(), features)).collect_map()
     }
 
     fn unenforced_limits(&self) -> &'static [&'static str] {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
+
 use super::state::host_file;
 
 /// All capabilities, in the kernel's numbering.
@@ -82,7 +84,7 @@ pub(crate) fn available() -> Capabilities {
 
 fn from_mask(mask: u64) -> Capabilities {
     let numbered = NAMES.iter().enumerate();
-    numbered.filter(|(bit, _)| mask & (1 << bit) != 0).map(|(_, name)| *name).collect()
+    numbered.filter(|(bit, _)| mask & (1 << bit) != 0).map(|(_, name)| *name).collect_set()
 }
 
 /// As the kernel writes a set in `/proc/<pid>/status`.
@@ -104,7 +106,7 @@ pub(crate) fn granted(
     if privileged {
         return Ok(available.clone());
     }
-    let mut granted: Capabilities = DEFAULT.into_iter().collect();
+    let mut granted: Capabilities = DEFAULT.into_iter().collect_set();
     let has_all = |list: &[String]| list.iter().any(|name| name.eq_ignore_ascii_case("ALL"));
     if has_all(add) {
         granted = available.clone();
@@ -118,7 +120,7 @@ pub(crate) fn granted(
     for name in add.iter().filter(|name| !name.eq_ignore_ascii_case("ALL")) {
         granted.insert(known(name)?);
     }
-    Ok(granted.intersection(available).copied().collect())
+    Ok(granted.intersection(available).copied().collect_set())
 }
 
 /// The capability of a name, with or without the prefix `CAP_`.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::CollectOrdered;
 use network::nat::Masquerade;
 use network::{PodPorts, node_netns};
 
@@ -48,7 +49,7 @@ impl Containers {
                 let ports = pod_ports(&state.record).filter(|_| state.is_ready())?;
                 Some((state.record.id.clone(), ports))
             })
-            .collect();
+            .collect_map();
         if node_netns::is_separate() {
             for (id, ports) in open {
                 if let Err(error) = self.proxy.open(&id, ports).await {

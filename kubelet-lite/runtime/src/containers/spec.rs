@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use base::order::Order;
 use serde_json::{Value, json};
 
 use super::capability::{self, Capabilities};
@@ -175,7 +176,7 @@ impl ContainerSpec<'_> {
             }
         }
         // Outer mounts first: they would hide the inner ones.
-        own.sort_by_key(|mount| mount.container_path.components().count());
+        own.order_by_key(|mount| mount.container_path.components().count());
         mounts.extend(own.iter().map(volume));
         mounts
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use base::order::Order;
 use runtime_contract::host::untrusted;
 
 /// Largest `/etc/passwd` or `/etc/group` that is read, in bytes.
@@ -88,7 +89,7 @@ impl Accounts {
         for group in request.supplemental_groups {
             groups.push(id(*group)?);
         }
-        groups.sort_unstable();
+        groups.order();
         groups.dedup();
         // The image's files may have any number.
         for number in groups.iter().chain([&entry.uid]) {

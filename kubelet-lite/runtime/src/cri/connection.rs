@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use network::Names;
 use prost::Message;
 
@@ -117,8 +118,9 @@ impl Cri {
             image_mounts: mounts_images(&self.version),
         };
         let handlers = status.handlers.into_iter();
-        self.known().handlers =
-            handlers.map(|one| (one.name, features(one.features.unwrap_or_default()))).collect();
+        self.known().handlers = handlers
+            .map(|one| (one.name, features(one.features.unwrap_or_default())))
+            .collect_map();
         let conditions = status.status.unwrap_or_default().conditions;
         let unmet = |kind: &str| {
             let found = conditions.iter().find(|one| one.kind == kind && !one.status);
@@ -155,7 +157,7 @@ impl Cri {
     /// Labels of this node's pods, or of one of them.
     pub(super) fn selector(&self, uid: Option<&str>) -> m::Map {
         let pairs = [(NODE_LABEL, Some(self.config.names.tag())), (UID_LABEL, uid)];
-        pairs.into_iter().filter_map(|(key, value)| Some((key.into(), value?.into()))).collect()
+        pairs.into_iter().filter_map(|(key, value)| Some((key.into(), value?.into()))).collect_map()
     }
 
     pub(super) fn known(&self) -> MutexGuard<'_, Known> {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use base::order::Order;
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
@@ -134,7 +135,7 @@ impl ImageIndex {
 
 fn union(mut a: Vec<String>, b: &[String]) -> Vec<String> {
     a.extend_from_slice(b);
-    a.sort();
+    a.order();
     a.dedup();
     a
 }

@@ -1,5 +1,6 @@
 //! Platforms of images, and the choice of the one that suits this machine best.
 
+use base::order::Order;
 use serde::{Deserialize, Serialize};
 
 use super::config::Descriptor;
@@ -116,7 +117,7 @@ pub(crate) fn candidates(manifests: &[Descriptor], machine: Machine) -> Vec<Desc
         };
         ranked.push((rank, manifest.clone()));
     }
-    ranked.sort_by_key(|(rank, _)| std::cmp::Reverse(*rank)); // Stable: the index's order decides.
+    ranked.order_by_key(|(rank, _)| std::cmp::Reverse(*rank)); // Stable: the index's order decides.
     ranked.into_iter().map(|(_, manifest)| manifest).collect()
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::file::{self, Survives};
+use base::order::Order;
 use runtime_contract::Reference;
 use runtime_contract::host::disk::usage;
 
@@ -61,7 +62,7 @@ impl Store {
     /// Every image, by its first name.
     pub fn list(&self) -> Result<Vec<ImageRecord>, Error> {
         let mut images = self.read_index()?.images;
-        images.sort_by(|a, b| a.references.cmp(&b.references));
+        images.order_by(|a, b| a.references.cmp(&b.references));
         Ok(images)
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use base::order::Order;
 use base64::Engine;
 use base64::alphabet::{Alphabet, STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -95,7 +96,7 @@ impl<'a> Keyring<'a> {
     /// Each user once, the most specific first.
     pub(super) fn sorted(mut self) -> Vec<PullCredentials> {
         // Upstream's order: a longer path sorts behind its beginning, and `*` before letters and digits.
-        self.matching.sort_by(|(a, _), (b, _)| b.cmp(a));
+        self.matching.order_by(|(a, _), (b, _)| b.cmp(a));
         let mut found: Vec<PullCredentials> = vec![];
         for (_, credentials) in self.matching {
             if found.len() < MAX_USERS && !found.iter().any(|known| known.auth == credentials.auth)

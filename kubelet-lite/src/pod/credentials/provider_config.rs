@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use base::error::chain;
+use base::order::Order;
 use findings::{Findings, LetterCase};
 use objects::view::nullable;
 use serde::{Deserialize, Deserializer, de};
@@ -106,7 +107,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, String> {
     files.retain(|file| {
         matches!(file.extension().and_then(|ending| ending.to_str()), Some("json" | "yaml" | "yml"))
     });
-    files.sort();
+    files.order();
     Ok(files)
 }
 

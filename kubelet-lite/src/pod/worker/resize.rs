@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use base::order::CollectOrdered;
 use client::EventType::Normal;
 
 use super::scope::Scope;
@@ -187,7 +188,7 @@ async fn apply_size(scope: &Scope, pod: &Pod, actual: &Actual) -> Result<(), Obs
     let containers = pod.spec.all_containers();
     let containers = containers
         .map(|spec| (spec.name.clone(), config.policy.resources(pod, spec, memory)))
-        .collect();
+        .collect_map();
     let resized = config.runtime.resize(&sandbox.id, qos::pod_resources(pod), containers).await;
     resized.map_err(|error| (IN_PROGRESS, "Error", error.to_string()))
 }

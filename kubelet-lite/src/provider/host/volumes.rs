@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
+use base::order::CollectOrdered;
 use client::EventType::Warning;
 
 use super::images::Images;
@@ -98,7 +99,7 @@ impl Volumes {
         let fetched = self.fetch_issued(scope, pod).await?;
         let issued = self.issued.current.clone();
         let mut volumes = pod.spec.used_volumes();
-        let names: BTreeSet<&str> = issued.keys().map(|(name, _)| name.as_str()).collect();
+        let names: BTreeSet<&str> = issued.keys().map(|(name, _)| name.as_str()).collect_set();
         volumes.retain(|volume| names.contains(volume.name.as_str()));
         let wanted = read_by_volumes(volumes.iter().copied());
         let read = self.subscriptions.read_some(scope, pod, wanted).await;

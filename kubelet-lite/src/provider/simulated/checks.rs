@@ -3,8 +3,10 @@
 
 use std::path::Path;
 
+use base::order::CollectOrdered;
+
 use crate::pod::allowance::Allowance;
-use crate::pod::env::{self, References, Values};
+use crate::pod::env::{self, References};
 use crate::pod::field::Facts;
 use crate::pod::references::{self, Kind, Subscriptions};
 use crate::pod::security;
@@ -34,7 +36,7 @@ pub async fn references(
     }
     let read = subscriptions.read_some(scope, pod, wanted).await;
     let mut found = read.map_err(|error| error.to_string())?;
-    let root_ca = Values::from([(ROOT_CA_KEY.to_owned(), Vec::new())]);
+    let root_ca = [(ROOT_CA_KEY.to_owned(), Vec::new())].into_iter().collect_map();
     found.config_maps.insert(ROOT_CA.to_owned(), root_ca.into());
     Ok(Some(found))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::EventType;
 use client::backoff::{Backoff, Bounds};
 use client::built_in::{LABEL, MIRROR, NAMESPACE, RESTARTED, RESTARTED_AT, is_pod};
@@ -103,7 +104,7 @@ impl Mirror<'_> {
             // No part has such a name, so a stray pod is deleted.
             (part.cloned().unwrap_or_else(|| pod.key()), pod.clone())
         });
-        named.collect()
+        named.collect_map()
     }
 
     fn restart(&mut self, pods: &BTreeMap<String, Arc<Pod>>) {

@@ -1,8 +1,9 @@
 //! A node's drivers and volumes in the API: its CSINode, topology labels and `volumesInUse`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::order::CollectOrdered;
 use client::backoff::{Backoff, Bounds};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use objects::view::view;
@@ -86,7 +87,7 @@ pub(super) async fn volumes_in_use(shared: &Shared) -> Result<(), Fault> {
     let _turn = shared.csi.reporting.lock().await;
     let records = record::of_node(&shared.layout).await?;
     let attached = records.iter().filter(|record| record.needs_attachment);
-    let names = Vec::from_iter(attached.map(Record::unique_name).collect::<BTreeSet<_>>());
+    let names = Vec::from_iter(attached.map(Record::unique_name).collect_set());
     let node: Node = rest::get(&shared.client, &node_path(shared)).await?;
     if node.status.volumes_in_use == names {
         return Ok(());
@@ -102,7 +103,7 @@ pub(super) async fn volumes_in_use(shared: &Shared) -> Result<(), Fault> {
 pub async fn drivers(shared: &Shared) -> Result<(), Fault> {
     let _turn = shared.csi.reporting.lock().await;
     let drivers = shared.csi.drivers.all().into_iter();
-    let drivers: Drivers = drivers.map(|(name, driver)| (name, driver.info.clone())).collect();
+    let drivers: Drivers = drivers.map(|(name, driver)| (name, driver.info.clone())).collect_map();
     let node: Node = rest::get(&shared.client, &node_path(shared)).await?;
     if let Some(metadata) = node_patch(&node.metadata, &drivers)? {
         patch(shared, &node_path(shared), json!({"metadata": metadata})).await?;

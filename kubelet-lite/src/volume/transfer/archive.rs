@@ -12,6 +12,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 use base::file::optional;
+use base::order::Order;
 use rustix::fs::{CWD, OFlags, readlinkat};
 use tar::{EntryType, Header};
 
@@ -55,7 +56,7 @@ impl<'a> Archive<'a> {
         let Some(handle) = opened.map_err(named)? else { return Ok(()) };
         let mut children = self.entry(&handle, name, owner).map_err(named)?;
         // A fixed order lets a repository recognize what has not changed.
-        children.sort();
+        children.order();
         for child in children {
             self.add(&path_of(&handle).join(&child), &name.join(&child), owner)?;
         }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use base::order::Order;
 use nix::errno::Errno;
 
 use super::kernel;
@@ -25,7 +26,7 @@ pub fn mounts_below(directory: &Path) -> io::Result<Vec<PathBuf>> {
         .map(|point| PathBuf::from(unescape(point)))
         .filter(|point| point.starts_with(directory))
         .collect();
-    below.sort();
+    below.order();
     below.reverse();
     Ok(below)
 }

@@ -19,6 +19,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base::order::Order;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -202,7 +203,7 @@ pub(crate) fn processes(path: &str) -> Vec<Pid> {
     for hierarchy in hierarchies() {
         collect(&join(&hierarchy, path), &mut pids);
     }
-    pids.sort_unstable_by_key(|pid| pid.as_raw());
+    pids.order_by_key(|pid| pid.as_raw());
     pids.dedup();
     pids
 }
@@ -268,7 +269,7 @@ pub(crate) fn children(path: &str) -> Vec<String> {
         .flat_map(|hierarchy| groups(&join(hierarchy, path)))
         .filter_map(|group| Some(group.file_name()?.to_str()?.to_owned()))
         .collect();
-    names.sort();
+    names.order();
     names.dedup();
     names
 }

@@ -6,6 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use base::order::Order;
 use nix::sys::statfs::{CGROUP_SUPER_MAGIC, statfs};
 use serde_json::{Value, json};
 
@@ -27,7 +28,7 @@ pub(crate) fn bind_hierarchies(config: &mut Value, group: &str) -> io::Result<()
     let mut all: Vec<PathBuf> =
         entries(root()).iter().map(std::fs::DirEntry::path).filter(is_v1).collect();
     // Programs take the first mount of a controller: `cpu,cpuacct` comes before the link `cpu`.
-    all.sort_by_key(|path| path.is_symlink());
+    all.order_by_key(|path| path.is_symlink());
     let is_read_only =
         mounts[at]["options"].as_array().is_some_and(|options| options.contains(&json!("ro")));
     let access = if is_read_only { "ro" } else { "rw" };

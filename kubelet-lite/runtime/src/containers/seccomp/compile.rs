@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use base::order::Order;
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
     SeccompRule, TargetArch, sock_filter,
@@ -129,7 +130,7 @@ fn alternatives_of(rule: &Rule, abi: Abi) -> Result<Vec<SeccompRule>, String> {
     };
     let conditions = rule.conditions.iter().map(condition).collect::<Result<Vec<_>, _>>()?;
     let mut arguments: Vec<u8> = rule.conditions.iter().map(|own| own.argument).collect();
-    arguments.sort_unstable();
+    arguments.order();
     let repeated = arguments.windows(2).any(|pair| pair[0] == pair[1]);
     let sets = match repeated {
         true => conditions.into_iter().map(|condition| vec![condition]).collect(),

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use base::order::CollectOrdered;
 use libcontainer::oci_spec::runtime::User;
 use nix::errno::Errno;
 use nix::libc;
@@ -38,14 +39,14 @@ pub(super) fn confirm_user(user: &User) -> Result<(), String> {
             return Err(format!("the process has the {kind} ids {found:?}, not {wanted}"));
         }
     }
-    let wanted: BTreeSet<u32> = user.additional_gids().iter().flatten().copied().collect();
+    let wanted: BTreeSet<u32> = user.additional_gids().iter().flatten().copied().collect_set();
     // Where none are wanted, libcontainer leaves the shim's. A user namespace with a single group
     // cannot drop them.
     if wanted.is_empty() && rustix::thread::set_thread_groups(&[]) == Err(rustix::io::Errno::PERM) {
         return Ok(());
     }
     let found: BTreeSet<u32> =
-        getgroups().map_err(failed)?.iter().map(|gid| gid.as_raw()).collect();
+        getgroups().map_err(failed)?.iter().map(|gid| gid.as_raw()).collect_set();
     if found != wanted {
         return Err(format!("the process has the groups {found:?}, not {wanted:?}"));
     }

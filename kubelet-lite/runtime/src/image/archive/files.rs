@@ -14,6 +14,7 @@ use crate::image::layer::{decompress, relative, walk};
 use crate::image::limits::{MAX_ARCHIVE_LINKS, read_document};
 use crate::image::platform::Machine;
 use crate::image::staging::{Staged, Staging};
+use base::order::Order;
 use runtime_contract::Reference;
 
 /// Most links in a row that lead to a file. Docker needs one.
@@ -185,7 +186,7 @@ impl Archive {
                 false => self.name_after_file(Some(&name))?,
             });
         }
-        full.sort();
+        full.order();
         full.dedup();
         Ok(full)
     }

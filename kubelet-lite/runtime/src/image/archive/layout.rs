@@ -9,6 +9,7 @@ use crate::image::error::Error;
 use crate::image::limits::{Documents, MAX_NAME_BYTES, check_layers};
 use crate::image::platform::Machine;
 use crate::image::staging::{Staged, Staging};
+use base::order::Order;
 use runtime_contract::Reference;
 
 /// Annotations that name an image: OCI's often holds the tag alone, containerd's the full name.
@@ -42,7 +43,7 @@ struct Search {
 impl Search {
     /// Manifests with their references. Of several variants of one image the best stays.
     fn best(mut self) -> Vec<(Descriptor, Vec<Parent>)> {
-        self.found.sort_by_key(|found| std::cmp::Reverse(found.rank));
+        self.found.order_by_key(|found| std::cmp::Reverse(found.rank));
         let mut images: Vec<Parent> = vec![];
         let mut best: Vec<(Descriptor, Vec<Parent>)> = vec![];
         for Found { parent, manifest, .. } in self.found {

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use base::error::chain;
+use base::order::Order;
 use http::{HeaderName, HeaderValue};
 use toml::{Table, Value};
 
@@ -40,7 +41,7 @@ impl Reader<'_> {
     /// `*.crt` are authorities; `*.cert` is a client's certificate, with its key in `*.key` or in itself.
     fn certificates(&mut self, registry: &str) -> Result<Vec<Endpoint>, String> {
         let mut names = base::file::list(self.directory).map_err(|error| error.to_string())?;
-        names.sort();
+        names.order();
         let (mut endpoint, mut pairs) = (Endpoint::of(registry), vec![]);
         for name in names {
             let path = self.directory.join(&name);

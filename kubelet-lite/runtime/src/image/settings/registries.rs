@@ -6,6 +6,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use base::order::CollectOrdered;
+
 use super::endpoint::{Endpoint, Scheme, Tls, registry_name};
 use super::{hosts_directory, k3s};
 use crate::image::error::Error;
@@ -110,7 +112,7 @@ pub(super) struct Places<'a> {
 
 impl Places<'_> {
     fn names(&self) -> BTreeSet<&str> {
-        self.file.names().chain(self.hosts.iter().map(|(name, _)| name.as_str())).collect()
+        self.file.names().chain(self.hosts.iter().map(|(name, _)| name.as_str())).collect_set()
     }
 
     pub(super) fn check(&self, notes: &mut Vec<String>) -> Result<(), String> {
