@@ -1,6 +1,6 @@
 //! The choice of the manifests that a cluster no longer needs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::SystemTime;
 
 use base::order::Order;
@@ -92,8 +92,8 @@ fn is_named(listed: &Listed, used: &BTreeSet<Reference>) -> bool {
 
 /// The positions of the roots, of the manifests that they list, and of their signatures and other attachments, whose
 /// tags begin with `sha256-<hex>`.
-fn with_dependents(all: &[Listed], is_root: impl Fn(&Listed) -> bool) -> BTreeSet<usize> {
-    let mut belonging: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
+fn with_dependents(all: &[Listed], is_root: impl Fn(&Listed) -> bool) -> HashSet<usize> {
+    let mut belonging: HashMap<(&str, &str), Vec<usize>> = HashMap::new();
     for (at, listed) in all.iter().enumerate() {
         let subjects = listed.tags.iter().filter_map(|tag| {
             tag.as_str().strip_prefix("sha256-").and_then(|rest| rest.split('.').next())
@@ -103,7 +103,7 @@ fn with_dependents(all: &[Listed], is_root: impl Fn(&Listed) -> bool) -> BTreeSe
         }
     }
     let mut pending: Vec<usize> = (0..all.len()).filter(|at| is_root(&all[*at])).collect();
-    let mut kept = BTreeSet::new();
+    let mut kept = HashSet::new();
     while let Some(at) = pending.pop() {
         if kept.insert(at) {
             let Listed { repository, digest, children, .. } = &all[at];

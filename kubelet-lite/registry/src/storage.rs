@@ -12,7 +12,7 @@
 //! that of its last push. The directory is locked while manifests and tags change, or blobs are removed. There is no
 //! other state, so `coracle registry prune` works beside the server.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -113,7 +113,7 @@ impl Storage {
     /// Removes the blobs that were pushed before `limit` and that no manifest refers to. Returns their bytes.
     pub fn collect_blobs(&self, lock: &Lock, limit: SystemTime) -> Result<u64, Error> {
         let listed = self.list(lock)?;
-        let used: BTreeSet<&Digest> = listed.iter().flat_map(|listed| &listed.blobs).collect();
+        let used: HashSet<&Digest> = listed.iter().flat_map(|listed| &listed.blobs).collect();
         let mut freed = 0;
         for digest in names(&self.root.join("blobs"), Digest::of_hex)? {
             let path = self.blob_path(&digest);
@@ -241,7 +241,7 @@ impl Storage {
     }
 
     fn list_repository(&self, repository: &Repository) -> Result<Vec<Listed>, Error> {
-        let mut tagged: BTreeMap<Digest, Vec<Tag>> = BTreeMap::new();
+        let mut tagged: HashMap<Digest, Vec<Tag>> = HashMap::new();
         for tag in self.tags(repository)? {
             tagged.entry(self.resolve(repository, &tag)?).or_default().push(tag);
         }

@@ -3,7 +3,7 @@
 //! Each server signs lists of its own, and a restored store brings back old ones. A revocation is permanent, so lists
 //! are merged and never replaced.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use certs::x509::{decode_pem, encode_pem};
 use x509_parser::prelude::{CertificateRevocationList, FromDer};
@@ -11,7 +11,7 @@ use x509_parser::prelude::{CertificateRevocationList, FromDer};
 struct List {
     pem: String,
     /// The issuer's name and the serial number of each revoked certificate.
-    entries: BTreeSet<[Vec<u8>; 2]>,
+    entries: HashSet<[Vec<u8>; 2]>,
 }
 
 /// Skips what is damaged, so that a merge repairs it.

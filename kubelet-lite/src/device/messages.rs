@@ -3,7 +3,7 @@
 //! A call is for one container, so lists of containers are single fields here. A `String` of the type
 //! `message` stands for a message that has it as its first field.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -126,8 +126,8 @@ pub struct Claim {
 
 #[derive(Clone, PartialEq, Message)]
 pub struct PrepareResponse {
-    #[prost(btree_map = "string, message", tag = "1")]
-    pub claims: BTreeMap<String, Prepared>,
+    #[prost(map = "string, message", tag = "1")]
+    pub claims: HashMap<String, Prepared>,
 }
 
 #[derive(Clone, PartialEq, Message)]

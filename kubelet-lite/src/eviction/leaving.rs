@@ -1,6 +1,6 @@
 //! Evictions whose effect is still to come. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use super::tracker::Shortage;
@@ -13,7 +13,7 @@ const SLOW_CLEANUP_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// By uid: the time at which the pod was first seen leaving, and its grace period.
 #[derive(Default)]
-pub struct Leaving(BTreeMap<String, (Instant, Duration)>);
+pub struct Leaving(HashMap<String, (Instant, Duration)>);
 
 impl Leaving {
     /// Takes the uids and grace periods of all evicted pods that still hold something.

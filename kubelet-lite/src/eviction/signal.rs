@@ -8,7 +8,7 @@ use base::memory::meminfo;
 use crate::node::machine::{Capacity, read};
 use crate::runtime::PodsUsage;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Signal {
     Memory,
     Disk,

@@ -1,6 +1,6 @@
 //! Thresholds over time: grace periods, minimum reclaim and the transition period. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::time::Instant;
 
 use base::order::Order;
@@ -12,8 +12,8 @@ use crate::node::observed::Pressure;
 #[derive(Default)]
 pub struct Tracker {
     /// By the index of the threshold.
-    met_since: BTreeMap<usize, Instant>,
-    last_met: BTreeMap<Signal, Instant>,
+    met_since: HashMap<usize, Instant>,
+    last_met: HashMap<Signal, Instant>,
 }
 
 /// A threshold that calls for an eviction.

@@ -1,6 +1,6 @@
 //! Deleted files that containers hold open. They take space, and no walk of directories finds them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -11,7 +11,7 @@ use base::order::CollectOrdered;
 const MAX_DESCRIPTORS: usize = 65_536;
 
 /// Bytes by device and inode.
-type Files = BTreeMap<(u64, u64), u64>;
+type Files = HashMap<(u64, u64), u64>;
 
 /// The files of each process that has some, with the sources of its mounts.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl Unlinked {
         let marks = [format!("/{uid}/etc-hosts"), format!("/{uid}/containers/")];
         let is_mark = |source: &String| marks.iter().any(|mark| source.contains(mark));
         let own = self.0.iter().filter(|(sources, _)| sources.iter().any(is_mark));
-        let files: BTreeMap<_, _> = own.flat_map(|(_, files)| files).collect();
+        let files: HashMap<_, _> = own.flat_map(|(_, files)| files).collect();
         files.into_values().sum()
     }
 }

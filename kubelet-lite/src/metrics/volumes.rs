@@ -3,7 +3,7 @@
 //! A claim is measured by a task of its own, at most one at a time: a walk can be long, and a network file
 //! system can hang. A scrape waits briefly for it, and otherwise shows the last result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -84,7 +84,7 @@ impl Claims {
     fn refresh(
         &self,
         client: &Client,
-        in_use: BTreeMap<ClaimName, PathBuf>,
+        in_use: HashMap<ClaimName, PathBuf>,
     ) -> BTreeMap<ClaimName, Measurement> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|name, _| in_use.contains_key(name));
@@ -158,7 +158,7 @@ pub fn plugin(layout: &Layout, uid: &str, volume: &Volume) -> String {
 struct Survey {
     /// The volumes that pods ask for and those that are set up, by plug-in.
     counts: BTreeMap<String, (u64, u64)>,
-    claims: BTreeMap<ClaimName, PathBuf>,
+    claims: HashMap<ClaimName, PathBuf>,
 }
 
 /// Follows no link to a volume. Blocking.

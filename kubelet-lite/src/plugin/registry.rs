@@ -1,6 +1,6 @@
 //! Registered plug-ins of one type. During a rolling update two may have one name; the newer is used.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -26,7 +26,7 @@ impl<P> Registry<P> {
         self.0.borrow().iter().rfind(|(known, _)| known == name).map(|(_, plugin)| plugin.clone())
     }
 
-    pub fn all(&self) -> BTreeMap<String, Arc<P>> {
+    pub fn all(&self) -> HashMap<String, Arc<P>> {
         self.0.borrow().iter().cloned().collect()
     }
 

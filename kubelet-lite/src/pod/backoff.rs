@@ -3,7 +3,7 @@
 //! The first failure costs nothing; the second is answered after 10 s, then 20 s, up to 5 min. An
 //! entry that was not advanced for twice the maximum starts over.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use super::time::NANOS_PER_SECOND;
 
@@ -21,7 +21,7 @@ struct Entry {
 
 /// Delays by container name. Bounded by the containers of one pod.
 #[derive(Clone, Debug, Default)]
-pub struct BackOffs(BTreeMap<String, Entry>);
+pub struct BackOffs(HashMap<String, Entry>);
 
 impl BackOffs {
     /// Time of the next attempt after a failure at `failed` (nanoseconds). `None` means now.

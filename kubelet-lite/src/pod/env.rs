@@ -2,7 +2,7 @@
 //!
 //! Later entries win and may refer to earlier ones: services, then `envFrom`, then `env`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::allowance::{Allowance, Exceeded};
@@ -22,10 +22,10 @@ pub type Values = BTreeMap<String, Vec<u8>>;
 /// pod's namespace.
 #[derive(Clone, Debug, Default)]
 pub struct References {
-    pub config_maps: BTreeMap<String, Arc<Values>>,
-    pub secrets: BTreeMap<String, Arc<Values>>,
+    pub config_maps: HashMap<String, Arc<Values>>,
+    pub secrets: HashMap<String, Arc<Values>>,
     /// For volumes alone: their tokens and certificates.
-    pub issued: BTreeMap<Place, Issue>,
+    pub issued: HashMap<Place, Issue>,
 }
 
 /// Becomes the message of `CreateContainerConfigError`.
@@ -220,8 +220,8 @@ mod tests {
             Arc::new(own.collect())
         };
         let references = References {
-            config_maps: BTreeMap::from([("cm".to_owned(), values(&[("k", "v"), ("a b", "w")]))]),
-            secrets: BTreeMap::from([("s".to_owned(), values(&[("p", "q")]))]),
+            config_maps: HashMap::from([("cm".to_owned(), values(&[("k", "v"), ("a b", "w")]))]),
+            secrets: HashMap::from([("s".to_owned(), values(&[("p", "q")]))]),
             ..References::default()
         };
         let services = [("WEB_PORT".to_owned(), "80".to_owned())];

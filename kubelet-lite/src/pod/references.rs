@@ -3,7 +3,7 @@
 //!
 //! Upstream's kubelet watches single objects too: a node may not read those of other nodes' pods.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ const FIRST_ANSWER: Duration = Duration::from_secs(1);
 /// Objects that one pod refers to. Each takes a watch.
 const MAX_OBJECTS: usize = 1024;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     ConfigMap,
     Secret,
@@ -101,7 +101,7 @@ pub struct Reference {
 
 pub struct ReferenceCache {
     client: Client,
-    known: Mutex<BTreeMap<Key, Weak<Reference>>>,
+    known: Mutex<HashMap<Key, Weak<Reference>>>,
 }
 
 /// Subscriptions of one pod; a watch ends with its last subscriber.

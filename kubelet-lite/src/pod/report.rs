@@ -1,6 +1,6 @@
 //! Computes a pod's status from its state in the runtime. Pure; texts and rules are upstream's.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::actual::{self, Actual};
 use super::plan::{DEADLINE_EXCEEDED, Plan, Stage, outcome};
@@ -26,7 +26,7 @@ pub struct Input<'a> {
     pub plan: &'a Plan,
     pub probe_results: &'a ProbeResults,
     /// Containers that could not be started at the last try, by name.
-    pub waiting_reasons: &'a BTreeMap<String, WaitingReason>,
+    pub waiting_reasons: &'a HashMap<String, WaitingReason>,
     /// Termination messages by container id.
     pub messages: &'a BTreeMap<String, String>,
     pub start_time: Time,

@@ -1,5 +1,7 @@
 //! Table tests of pod statuses.
 
+use std::collections::{BTreeMap, HashMap};
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -14,7 +16,7 @@ struct World {
     pod: Pod,
     actual: Actual,
     probe_results: ProbeResults,
-    waiting_reasons: BTreeMap<String, WaitingReason>,
+    waiting_reasons: HashMap<String, WaitingReason>,
     crashes: BackOffs,
 }
 
@@ -27,7 +29,7 @@ fn world(spec: Value, status: Value, containers: Vec<Container>) -> World {
         pod: serde_json::from_value(pod).expect("a pod"),
         actual: Actual::new(vec![sandbox], containers),
         probe_results: ProbeResults::default(),
-        waiting_reasons: BTreeMap::new(),
+        waiting_reasons: HashMap::new(),
         crashes: BackOffs::default(),
     }
 }

@@ -4,7 +4,7 @@
 //! container with the restart policy `Never` gets a synced file before it starts. Where the runtime has no record,
 //! that file or the pod's status stands in for one, and the usual plan then starts nothing twice.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -64,8 +64,8 @@ pub async fn recall(
     layout: &Layout,
     pod: &Pod,
     actual: &Actual,
-) -> Result<BTreeMap<String, Run>, checkpoint::Error> {
-    let mut runs = BTreeMap::new();
+) -> Result<HashMap<String, Run>, checkpoint::Error> {
+    let mut runs = HashMap::new();
     for spec in pod.spec.all_containers() {
         if actual.ready_sandbox().is_some() && actual.current(&spec.name).is_some() {
             continue;
@@ -85,7 +85,7 @@ pub async fn recall(
 ///
 /// Returns true if the pod has to fail: it never restarts, and has lost its sandbox in the middle of its work. Upstream
 /// makes no second sandbox for it either.
-pub fn restore(pod: &Pod, actual: &mut Actual, runs: &BTreeMap<String, Run>) -> bool {
+pub fn restore(pod: &Pod, actual: &mut Actual, runs: &HashMap<String, Run>) -> bool {
     let has_begun = |spec: &Spec| runs_once(pod, spec) && runs.contains_key(&spec.name);
     let is_over = pod.spec.restart_policy == RestartPolicy::Never
         && actual.ready_sandbox().is_none()

@@ -1,6 +1,6 @@
 //! Configuration of a pod's sandbox.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -149,7 +149,7 @@ pub fn dns(shared: &Shared, pod: &Pod) -> DnsConfig {
         None => host,
     };
     let mut dns = merge(base, own.unwrap_or(&PodDnsConfig::default()));
-    let mut seen = BTreeSet::from([".".to_owned()]);
+    let mut seen = HashSet::from([".".to_owned()]);
     dns.searches.retain(|search| seen.insert(search.clone()));
     dns.searches.truncate(MAX_SEARCHES);
     dns.nameservers.truncate(MAX_NAMESERVERS);

@@ -1,6 +1,6 @@
 //! Cache of the cluster's Services, for the service environment variables.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const FIRST_LIST: Duration = Duration::from_secs(5);
 /// `None` until the first list is complete.
 type List = Option<Services>;
 /// By namespace and name.
-type Services = BTreeMap<(String, String), Service>;
+type Services = HashMap<(String, String), Service>;
 
 /// The watch starts with the first call of `list`: hollow nodes never need it.
 pub struct ServiceCache {

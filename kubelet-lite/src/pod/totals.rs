@@ -1,6 +1,6 @@
 //! The resources of a pod as a whole, as its status shows them. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use base::order::CollectOrdered;
 use objects::quantity::{Format, Quantity};
@@ -54,7 +54,7 @@ fn requirements(pod: &Pod) -> impl Iterator<Item = &ResourceRequirements> {
 
 /// A total for each name in the `lists`, in the format of its last entry.
 fn summed<'a>(lists: impl Iterator<Item = &'a List>, total: impl Fn(&str) -> Option<i64>) -> List {
-    let named: BTreeMap<&String, &String> = lists.flatten().collect();
+    let named: HashMap<&String, &String> = lists.flatten().collect();
     let totals = named.into_iter().filter_map(|(name, text)| {
         let format = Quantity::parse(text).map_or(Format::DecimalSi, |entry| entry.format());
         let quantity = match name.as_str() {

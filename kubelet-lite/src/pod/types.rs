@@ -3,7 +3,7 @@
 //! A typed k8s-openapi Pod is several times as large. Rare and large parts are boxed. Fields that the
 //! kubelet does not support are here too, so that they can be refused.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use objects::object::drop_nulls;
@@ -188,7 +188,7 @@ impl PodSpec {
 
     /// The volumes that a container names. As upstream, others are not set up, so their sources need not exist.
     pub fn used_volumes(&self) -> Vec<&Volume> {
-        let mut used: BTreeSet<&str> = BTreeSet::new();
+        let mut used: HashSet<&str> = HashSet::new();
         for container in self.all_containers().chain(&self.ephemeral_containers) {
             let sources = container.env.iter().filter_map(|one| one.value_from.as_ref());
             let files = sources.filter_map(|source| source.file_key_ref.as_ref());

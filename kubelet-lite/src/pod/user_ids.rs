@@ -1,7 +1,7 @@
 //! Host ids for the user namespaces of pods. A file in the pod's directory is the only record, so a
 //! range outlives the kubelet and is free again when the pod is gone.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
@@ -31,7 +31,7 @@ pub fn allocate(pods: &Path, uid: &str, start: u32) -> io::Result<IdRange> {
     }
     let others =
         file::list(pods)?.into_iter().map(|name| pods.join(name)).filter(|pod| pod.is_dir());
-    let taken: BTreeSet<u32> =
+    let taken: HashSet<u32> =
         others.filter_map(|pod| read(&pod).transpose()).collect::<io::Result<_>>()?;
     let first = (0..RANGES)
         .map(|step| FIRST + start.wrapping_add(step) % RANGES * IdRange::LENGTH)

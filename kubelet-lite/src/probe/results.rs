@@ -1,10 +1,10 @@
 //! Probe results and their thresholds. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use crate::pod::types::{Container, Probe};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     Startup,
     Liveness,
@@ -34,7 +34,7 @@ impl Kind {
 
 /// Results of the probes of one pod, by container id.
 #[derive(Clone, Debug, Default)]
-pub struct ProbeResults(BTreeMap<String, BTreeMap<Kind, bool>>);
+pub struct ProbeResults(HashMap<String, HashMap<Kind, bool>>);
 
 impl ProbeResults {
     /// True if the result changed.

@@ -1,6 +1,6 @@
 //! Probe tasks of one pod: one for each probe of each running container.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -25,12 +25,12 @@ pub struct Probers {
     shared: Arc<Shared>,
     handle: Arc<Handle>,
     probe_results: Arc<Mutex<ProbeResults>>,
-    tasks: BTreeMap<(String, Kind), AbortOnDropHandle<()>>,
+    tasks: HashMap<(String, Kind), AbortOnDropHandle<()>>,
 }
 
 impl Probers {
     pub fn new(shared: Arc<Shared>, handle: Arc<Handle>) -> Self {
-        Self { shared, handle, probe_results: Arc::default(), tasks: BTreeMap::new() }
+        Self { shared, handle, probe_results: Arc::default(), tasks: HashMap::new() }
     }
 
     pub fn probe_results(&self) -> ProbeResults {

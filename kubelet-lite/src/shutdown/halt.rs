@@ -3,7 +3,7 @@
 //! The Node stays ready and the pods keep their phase: a taint would have them evicted during a long pause, and
 //! nothing replaces a failed pod that has no controller.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -61,7 +61,7 @@ pub struct Halt {
     layout: Layout,
     pods: Registry,
     /// The stops of pods without a worker, by the sandbox's id.
-    unattended: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
+    unattended: Mutex<HashMap<String, AbortOnDropHandle<()>>>,
 }
 
 impl Halt {

@@ -1,6 +1,6 @@
 //! Projected files that are fetched for one pod and grow old: tokens, trust bundles, certificates.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use kube::Client;
 use objects::view::view;
@@ -41,8 +41,8 @@ impl std::fmt::Debug for Issue {
 
 #[derive(Default)]
 pub struct Issued {
-    pub current: BTreeMap<Place, Issue>,
-    requests: BTreeMap<Place, Option<Pending>>,
+    pub current: HashMap<Place, Issue>,
+    requests: HashMap<Place, Option<Pending>>,
 }
 
 impl Issued {

@@ -246,6 +246,8 @@ fn add_downward_api(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::HashMap;
+
     use super::*;
     use serde_json::json;
 
@@ -257,8 +259,8 @@ mod tests {
         .expect("a pod");
         let values = |key: &str| Values::from([(key.to_owned(), b"v".to_vec())]).into();
         let references = References {
-            config_maps: BTreeMap::from([("cm".to_owned(), values("k"))]),
-            secrets: BTreeMap::from([("s".to_owned(), values("p"))]),
+            config_maps: HashMap::from([("cm".to_owned(), values("k"))]),
+            secrets: HashMap::from([("s".to_owned(), values("p"))]),
             ..References::default()
         };
         let allocatable = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! Volumes of a pod's spec. Names of unsupported sources are kept, so that they can be refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use base::order::CollectOrdered;
 use objects::view::view;
@@ -40,7 +40,7 @@ pub struct Volume {
 fn present<'de, D: Deserializer<'de>>(
     members: D,
 ) -> Result<BTreeMap<String, IgnoredAny>, D::Error> {
-    let members = BTreeMap::<String, Option<IgnoredAny>>::deserialize(members)?;
+    let members = HashMap::<String, Option<IgnoredAny>>::deserialize(members)?;
     Ok(members.into_iter().filter_map(|(name, value)| Some((name, value?))).collect_map())
 }
 

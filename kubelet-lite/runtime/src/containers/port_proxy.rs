@@ -2,7 +2,7 @@
 //!
 //! With root the kernel does this (see [`network::NatTable`]).
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
@@ -20,7 +20,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The open ports, by sandbox id.
 #[derive(Debug, Default)]
-pub(crate) struct PortProxy(Mutex<BTreeMap<String, Vec<Forward>>>);
+pub(crate) struct PortProxy(Mutex<HashMap<String, Vec<Forward>>>);
 
 /// Accepts connections to one port until it is dropped, which ends them.
 #[derive(Debug)]

@@ -2,7 +2,7 @@
 //!
 //! Not every runtime has CRI's stream of events, and none reports the size of a log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const MAX_FAILURES: u32 = 10;
 
 /// Pod uid and state by the id of a sandbox or container.
-type States = BTreeMap<String, (String, i32)>;
+type States = HashMap<String, (String, i32)>;
 
 pub(super) async fn run(cri: Weak<Cri>) {
     let (mut before, mut failures) = (States::new(), 0_u32);

@@ -5,7 +5,7 @@
 //! content at each start would take minutes on a small host. So trees are counted once in each process, and layers'
 //! blobs are hashed only after a use has failed.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -33,7 +33,7 @@ pub(super) enum Needs {
 
 /// The directories of the layers that this process has found whole.
 #[derive(Debug, Default)]
-pub(super) struct Counted(Mutex<BTreeSet<PathBuf>>);
+pub(super) struct Counted(Mutex<HashSet<PathBuf>>);
 
 impl Counted {
     /// True if the layer has its mark, and its tree has lost nothing since. Otherwise it loses the mark.

@@ -1,6 +1,6 @@
 //! The content store: blobs by digest, unpacked layers by ChainID, and the index that names images.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -220,11 +220,11 @@ impl Store {
     /// The bytes that each image takes on the disk, as blobs and unpacked. Content that images share counts for
     /// each of them.
     pub fn disk_bytes(&self, images: &[ImageRecord]) -> Result<Vec<u64>, Error> {
-        let mut known = BTreeMap::new();
+        let mut known = HashMap::new();
         let mut of_image = |image: &ImageRecord| {
             let blobs = image.blobs().map(|digest| self.blob_path(digest));
             let layers = chain_of(image).into_iter().map(|chain_id| self.layer_dir(&chain_id));
-            let paths: BTreeSet<PathBuf> = blobs.chain(layers).collect::<Result<_, _>>()?;
+            let paths: HashSet<PathBuf> = blobs.chain(layers).collect::<Result<_, _>>()?;
             let bytes = |path| *known.entry(path).or_insert_with_key(|path: &PathBuf| usage(path));
             Ok(paths.into_iter().map(bytes).sum())
         };

@@ -1,6 +1,6 @@
 //! Starting a pod's containers: creation, start, postStart hook, and the waits after failures.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use client::EventType::{Normal, Warning};
@@ -27,8 +27,8 @@ const PULL_ERROR_SHOWN_SECONDS: i64 = 2;
 #[derive(Default)]
 pub struct Starts {
     crashes: BackOffs,
-    waiting_reasons: BTreeMap<String, WaitingReason>,
-    waits: BTreeMap<String, Wait>,
+    waiting_reasons: HashMap<String, WaitingReason>,
+    waits: HashMap<String, Wait>,
     /// Containers that were created and failed to start: the runtime's error by container id.
     failed: BTreeMap<String, String>,
     /// A postStart hook. Until it ends no other container is started, as upstream.
@@ -50,7 +50,7 @@ impl Starts {
         self.crashes = BackOffs::default();
     }
 
-    pub fn waiting_reasons(&self) -> &BTreeMap<String, WaitingReason> {
+    pub fn waiting_reasons(&self) -> &HashMap<String, WaitingReason> {
         &self.waiting_reasons
     }
 

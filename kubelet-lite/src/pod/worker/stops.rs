@@ -2,7 +2,7 @@
 //!
 //! The containers of a pod that ends share one grace period, also those that are stopped one after another.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,7 +26,7 @@ const MIN_HOOK_SECONDS: i64 = 1;
 #[derive(Default)]
 pub struct Stops {
     /// Ends of the grace periods of the stops in progress, by container id.
-    deadlines: BTreeMap<String, Instant>,
+    deadlines: HashMap<String, Instant>,
     /// Each returns its entry of `deadlines`.
     tasks: JoinSet<(String, Instant)>,
     /// End of the grace period of the whole pod.

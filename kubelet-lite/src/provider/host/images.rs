@@ -1,6 +1,6 @@
 //! The images of one pod: pulls by policy and credentials, and their back-off.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -130,7 +130,7 @@ impl Images {
                 return vec![];
             }
         };
-        let mut seen = BTreeSet::from([""]);
+        let mut seen = HashSet::from([""]);
         let names = pod.spec.image_pull_secrets.iter().map(|secret| secret.name.as_str());
         let secrets: Vec<(&str, Option<&Values>)> = names
             .filter(|name| seen.insert(*name))

@@ -1,6 +1,6 @@
 //! One hollow pod: the faults that keep it from starting, and the scripts of its containers.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ const ENDLESS_AFTER: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub struct SimulatedPod {
     /// By container name, for those that have had a behaviour of their own.
-    scripts: BTreeMap<String, Script>,
+    scripts: HashMap<String, Script>,
     /// Only while a container waits: no file has to follow a change.
     subscriptions: Subscriptions,
     pulls: BackOffs,

@@ -1,6 +1,6 @@
 //! Reconciliation of the parts' pods with the parts, and the restarts that users ask for through the pods.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ struct Mirror<'a> {
     /// Values of [`RESTARTED_AT`] that were obeyed, which a status may not show yet.
     obeyed: BTreeMap<String, String>,
     /// Parts whose next pod gets an event: true if the deletion has restarted the part.
-    deleted: BTreeMap<&'static str, bool>,
+    deleted: HashMap<&'static str, bool>,
 }
 
 impl Mirror<'_> {

@@ -1,6 +1,6 @@
 //! Main loop of the shim: polls its socket, its clients, the containers' output, SIGCHLD and SIGTERM.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
@@ -47,7 +47,7 @@ pub(super) struct Server {
     pause: Option<i32>,
     containers: BTreeMap<String, Container>,
     /// Running exec commands: pid to the id of the request.
-    execs: BTreeMap<i32, u64>,
+    execs: HashMap<i32, u64>,
     captures: Captures,
     quitting: bool,
     /// After a SIGTERM the shim ends with its last container. It does not pass the signal on: systemd sends it to
@@ -101,7 +101,7 @@ impl Server {
             clients: vec![],
             pause: None,
             containers: BTreeMap::new(),
-            execs: BTreeMap::new(),
+            execs: HashMap::new(),
             captures: Captures::default(),
             quitting: false,
             is_terminating: false,

@@ -1,6 +1,6 @@
 //! Images in the output of `docker save`.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
@@ -32,7 +32,7 @@ impl Archive {
             return Err(self.no_archive("its manifest.json names no image"));
         }
         let mut staged = vec![];
-        let mut layers: BTreeMap<PathBuf, Descriptor> = BTreeMap::new();
+        let mut layers: HashMap<PathBuf, Descriptor> = HashMap::new();
         let mut foreign = vec![];
         let machine = Machine::this();
         let mut documents = Documents::default();
@@ -78,13 +78,13 @@ impl Archive {
 
     /// Names in the `manifest.json` that newer versions of `docker save` write beside an OCI layout, by
     /// the configuration's digest.
-    pub(super) fn docker_names(&self) -> Result<BTreeMap<String, Vec<String>>, Error> {
+    pub(super) fn docker_names(&self) -> Result<HashMap<String, Vec<String>>, Error> {
         let path = Path::new("manifest.json");
         if !self.directory.join(path).exists() {
-            return Ok(BTreeMap::new());
+            return Ok(HashMap::new());
         }
         let images: Vec<DockerImage> = self.document(path)?;
-        let mut names = BTreeMap::new();
+        let mut names = HashMap::new();
         for image in images {
             let hex = image.config.rsplit('/').next().unwrap_or("");
             let hex = hex.trim_end_matches(".json");

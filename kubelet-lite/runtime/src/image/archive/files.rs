@@ -1,6 +1,6 @@
 //! An archive's files, extracted or in their own directory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -35,10 +35,10 @@ pub(in crate::image) fn read(
         Archive {
             origin: path.to_owned(),
             directory: path.to_owned(),
-            links: BTreeMap::new(),
+            links: HashMap::new(),
             is_temporary: false,
             unpacked,
-            skipped: BTreeMap::new(),
+            skipped: HashMap::new(),
         }
     } else {
         extract(staging, file, path, metadata.len(), unpacked, progress)?
@@ -58,13 +58,13 @@ pub(super) struct Archive {
     pub(super) origin: PathBuf,
     pub(super) directory: PathBuf,
     /// Links among the archive's files. Older `docker save` writes a repeated layer so.
-    links: BTreeMap<PathBuf, PathBuf>,
+    links: HashMap<PathBuf, PathBuf>,
     /// True if its files may be moved away.
     is_temporary: bool,
     /// Digests of the layers that the store has.
     unpacked: BTreeSet<String>,
     /// Files that were not extracted, with the store's blobs that take their places.
-    pub(super) skipped: BTreeMap<PathBuf, Descriptor>,
+    pub(super) skipped: HashMap<PathBuf, Descriptor>,
 }
 
 fn extract(
@@ -80,10 +80,10 @@ fn extract(
     let mut archive = Archive {
         origin: path.to_owned(),
         directory,
-        links: BTreeMap::new(),
+        links: HashMap::new(),
         is_temporary: true,
         unpacked,
-        skipped: BTreeMap::new(),
+        skipped: HashMap::new(),
     };
     let position = file.try_clone().map_err(Error::io("open", path))?;
     let (file, skip) = Skipping::new(file, total);

@@ -1,6 +1,6 @@
 //! Requests to one repository at one host.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -38,7 +38,7 @@ const UNTRUSTED: &str = "invalid peer certificate";
 const NOT_TLS: &str = "HTTP response to HTTPS client";
 
 /// Values of `Authorization` by [`origin`].
-type Authorizations = BTreeMap<String, HeaderValue>;
+type Authorizations = HashMap<String, HeaderValue>;
 
 /// One repository at one host, as one user sees it.
 pub(super) struct Registry<'a> {
