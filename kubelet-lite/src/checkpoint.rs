@@ -80,9 +80,7 @@ pub fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
 
 /// Runs file operations off the runtime's threads. A panic is the caller's.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    // Boxed, so that tokio's task code exists once per result type.
-    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
-    match tokio::task::spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
+    match base::task::spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
         Ok(result) => result,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
         Err(Err(_)) => std::future::pending().await, // The process is ending.

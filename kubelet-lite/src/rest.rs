@@ -5,6 +5,7 @@
 use std::borrow::Borrow;
 use std::ops::RangeInclusive;
 
+use base::task::BoxFuture;
 use http::{Method, Request};
 use kube::Client;
 use kube::runtime::watcher;
@@ -37,7 +38,7 @@ impl PatchKind {
 }
 
 pub async fn get<T: DeserializeOwned>(client: &Client, path: &str) -> kube::Result<T> {
-    client.request(request(Method::GET, path, "application/json", Vec::new())?).await
+    decode(send(client, request(Method::GET, path, "application/json", Vec::new())).await)
 }
 
 pub async fn create<T: DeserializeOwned>(
@@ -45,7 +46,7 @@ pub async fn create<T: DeserializeOwned>(
     path: &str,
     body: &Value,
 ) -> kube::Result<T> {
-    client.request(request(Method::POST, path, "application/json", encode(body)?)?).await
+    decode(send(client, request(Method::POST, path, "application/json", encode(body)?)).await)
 }
 
 pub async fn patch<T: DeserializeOwned>(
@@ -54,7 +55,7 @@ pub async fn patch<T: DeserializeOwned>(
     kind: PatchKind,
     body: &impl Serialize,
 ) -> kube::Result<T> {
-    client.request(patch_request(path, kind, body)?).await
+    decode(send(client, patch_request(path, kind, body)).await)
 }
 
 pub fn patch_request(
@@ -67,8 +68,20 @@ pub fn patch_request(
 
 /// The response, the object or a Status, is ignored.
 pub async fn delete(client: &Client, path: &str, options: &Value) -> kube::Result<()> {
-    let request = request(Method::DELETE, path, "application/json", encode(options)?)?;
-    client.request_text(request).await.map(|_| ())
+    let request = request(Method::DELETE, path, "application/json", encode(options)?);
+    send(client, request).await.map(|_| ())
+}
+
+/// Returns the response's text. Boxed, so that kube's code is not compiled again for each caller.
+fn send(
+    client: &Client,
+    request: kube::Result<Request<Vec<u8>>>,
+) -> BoxFuture<'_, kube::Result<String>> {
+    Box::pin(async move { client.request_text(request?).await })
+}
+
+fn decode<T: DeserializeOwned>(response: kube::Result<String>) -> kube::Result<T> {
+    serde_json::from_str(&response?).map_err(kube::Error::SerdeError)
 }
 
 fn encode(body: &impl Serialize) -> kube::Result<Vec<u8>> {

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use certs::node::fingerprint;
 use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
@@ -81,34 +82,36 @@ impl Follower {
     }
 
     /// Never returns. It reads over a connection that is verified with the present CA.
-    pub async fn run(self, client: Client) {
-        let api: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
-        let mut refusals = Backoff::new(FORBIDDEN);
-        let mut has_warned = false;
-        loop {
-            // A plain read comes first, because the watcher logs each refusal as a warning.
-            match tokio::time::timeout(READ_TIMEOUT, api.get_opt(NAME)).await {
-                Ok(Ok(found)) => {
-                    refusals.reset();
-                    if let Err(error) = self.follow(&api, found).await {
-                        let error = base::error::chain(&error);
-                        tracing::error!("cannot keep the cluster's revocations: {error}");
+    pub fn run(self, client: Client) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let api: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
+            let mut refusals = Backoff::new(FORBIDDEN);
+            let mut has_warned = false;
+            loop {
+                // A plain read comes first, because the watcher logs each refusal as a warning.
+                match tokio::time::timeout(READ_TIMEOUT, api.get_opt(NAME)).await {
+                    Ok(Ok(found)) => {
+                        refusals.reset();
+                        if let Err(error) = self.follow(&api, found).await {
+                            let error = base::error::chain(&error);
+                            tracing::error!("cannot keep the cluster's revocations: {error}");
+                        }
                     }
+                    Ok(Err(error)) if rest::code(&error) == Some(403) => {
+                        self.informed.send_replace(true);
+                        tokio::time::sleep(refusals.next(rand::random())).await;
+                    }
+                    Ok(Err(_)) | Err(_) => {}
                 }
-                Ok(Err(error)) if rest::code(&error) == Some(403) => {
-                    self.informed.send_replace(true);
-                    tokio::time::sleep(refusals.next(rand::random())).await;
+                if !has_warned && !*self.informed.borrow() {
+                    has_warned = true;
+                    tracing::warn!(
+                        "the kubelet's port waits for the cluster's revocations from the API"
+                    );
                 }
-                Ok(Err(_)) | Err(_) => {}
+                tokio::time::sleep(RETRY_PAUSE).await;
             }
-            if !has_warned && !*self.informed.borrow() {
-                has_warned = true;
-                tracing::warn!(
-                    "the kubelet's port waits for the cluster's revocations from the API"
-                );
-            }
-            tokio::time::sleep(RETRY_PAUSE).await;
-        }
+        })
     }
 
     /// Returns when the watch fails.

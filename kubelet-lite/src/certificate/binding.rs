@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use certs::node::{HOST_KEY, endorser, fingerprint};
 use certs::x509::{AlternativeNames, KeyAlgorithm, PrivateKey, Request, Subject};
 use client::light::Node;
@@ -46,37 +47,39 @@ pub fn returning_host(request: &Request, endorsement: &str) -> Option<String> {
 
 /// Binds the Node whenever it is unbound, as after its registration. Calls `on_bound` the first time that
 /// it is bound to `key`. Never returns.
-pub async fn keep(
+pub fn keep<'a>(
     client: Client,
-    node: &str,
-    key: &PrivateKey,
-    on_bound: &(dyn Fn() + Send + Sync),
-) {
-    let own = fingerprint(key.public_key_der());
-    let api: Api<Node> = Api::all(client.clone());
-    let selected = rest::watch_of(&format!("metadata.name={node}"));
-    let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
-    let (mut was_bound, mut has_warned) = (false, false);
-    while let Some(event) = events.next().await {
-        let Ok(watcher::Event::InitApply(found) | watcher::Event::Apply(found)) = event else {
-            continue;
-        };
-        match found.metadata.annotations.as_ref().and_then(|all| all.get(HOST_KEY)) {
-            None => bind(&client, node, &own).await,
-            Some(bound) if *bound == own && !was_bound => {
-                was_bound = true;
-                on_bound();
-            }
-            Some(bound) if *bound != own && !has_warned => {
-                has_warned = true;
-                tracing::warn!(
-                    "the name {node} is bound to another {FILE}; if this is its only host, run \
+    node: &'a str,
+    key: &'a PrivateKey,
+    on_bound: &'a (dyn Fn() + Send + Sync),
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let own = fingerprint(key.public_key_der());
+        let api: Api<Node> = Api::all(client.clone());
+        let selected = rest::watch_of(&format!("metadata.name={node}"));
+        let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
+        let (mut was_bound, mut has_warned) = (false, false);
+        while let Some(event) = events.next().await {
+            let Ok(watcher::Event::InitApply(found) | watcher::Event::Apply(found)) = event else {
+                continue;
+            };
+            match found.metadata.annotations.as_ref().and_then(|all| all.get(HOST_KEY)) {
+                None => bind(&client, node, &own).await,
+                Some(bound) if *bound == own && !was_bound => {
+                    was_bound = true;
+                    on_bound();
+                }
+                Some(bound) if *bound != own && !has_warned => {
+                    has_warned = true;
+                    tracing::warn!(
+                        "the name {node} is bound to another {FILE}; if this is its only host, run \
                      `kubectl annotate node {node} {HOST_KEY}-`"
-                );
+                    );
+                }
+                Some(_) => {}
             }
-            Some(_) => {}
         }
-    }
+    })
 }
 
 /// Returns once the Node is bound or gone.

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use certs::x509::{Certificate, PrivateKey};
 use client::backoff::{Backoff, Bounds};
 use client::https::{Credentials, Kubeconfig};
@@ -62,25 +63,32 @@ pub struct Joined {
 /// `token` stands in for the credentials of the bootstrap kubeconfig, and is never written.
 ///
 /// Retries while the API cannot be reached; a refused token or name is an error at once.
-pub async fn join(paths: &Paths, node: &str, token: Option<&str>) -> Result<Joined, Error> {
-    let kubeconfig = match usable(&paths.kubeconfig, Timestamp::now()) {
-        Some(kubeconfig) => kubeconfig,
-        None => obtain(paths, node, token).await?,
-    };
-    ensure_authority(paths, &kubeconfig)?;
-    let current = Store::client(&paths.certificates).current_path();
-    let renews = matches!(
-        &kubeconfig.credentials,
-        Credentials::Files(files) if files.certificate == current
-    );
-    // A node with a valid certificate starts without them, as on a full disk.
-    let warn = |error: &Error| {
-        tracing::warn!(error = error.chain(), "an expired certificate could not be replaced");
-    };
-    let host_key = open_key(&paths.certificates).inspect_err(warn).ok().map(Arc::new);
-    let bootstrap =
-        host_key.clone().and_then(|key| Bootstrap::new(paths, token, key).inspect_err(warn).ok());
-    Ok(Joined { kubeconfig, renews, host_key, bootstrap })
+pub fn join<'a>(
+    paths: &'a Paths,
+    node: &'a str,
+    token: Option<&'a str>,
+) -> BoxFuture<'a, Result<Joined, Error>> {
+    Box::pin(async move {
+        let kubeconfig = match usable(&paths.kubeconfig, Timestamp::now()) {
+            Some(kubeconfig) => kubeconfig,
+            None => obtain(paths, node, token).await?,
+        };
+        ensure_authority(paths, &kubeconfig)?;
+        let current = Store::client(&paths.certificates).current_path();
+        let renews = matches!(
+            &kubeconfig.credentials,
+            Credentials::Files(files) if files.certificate == current
+        );
+        // A node with a valid certificate starts without them, as on a full disk.
+        let warn = |error: &Error| {
+            tracing::warn!(error = error.chain(), "an expired certificate could not be replaced");
+        };
+        let host_key = open_key(&paths.certificates).inspect_err(warn).ok().map(Arc::new);
+        let bootstrap = host_key
+            .clone()
+            .and_then(|key| Bootstrap::new(paths, token, key).inspect_err(warn).ok());
+        Ok(Joined { kubeconfig, renews, host_key, bootstrap })
+    })
 }
 
 async fn obtain(paths: &Paths, node: &str, token: Option<&str>) -> Result<Kubeconfig, Error> {

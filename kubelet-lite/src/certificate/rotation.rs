@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use base::task::BoxFuture;
 use certs::x509::PrivateKey;
 use client::backoff::{Backoff, Bounds};
 use jiff::Timestamp;
@@ -48,8 +49,14 @@ pub struct Rotation {
 
 impl Rotation {
     /// Runs until cancelled. Sets `there` once there is a valid certificate.
-    pub async fn run(self, cancel: CancellationToken, there: watch::Sender<bool>) {
-        cancel.run_until_cancelled(self.keep(&there)).await;
+    pub fn run(
+        self,
+        cancel: CancellationToken,
+        there: watch::Sender<bool>,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            cancel.run_until_cancelled(self.keep(&there)).await;
+        })
     }
 
     async fn keep(&self, there: &watch::Sender<bool>) {

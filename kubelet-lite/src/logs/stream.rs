@@ -27,7 +27,7 @@ pub type Chunks = mpsc::Receiver<std::io::Result<Bytes>>;
 /// once the container has ended and its last line has been sent.
 pub fn open(runtime: Arc<dyn Runtime>, container: Container, options: Options) -> Chunks {
     let (sender, receiver) = mpsc::channel(QUEUE);
-    tokio::spawn(async move {
+    base::task::spawn(async move {
         let result = tokio::select! {
             result = stream(runtime, container, &options, &sender) => result,
             () = sender.closed() => Ok(()),

@@ -99,7 +99,7 @@ impl Claims {
             let (sender, result) = watch::channel(last);
             all.insert(name.clone(), (Instant::now(), result));
             let client = client.clone();
-            tokio::spawn(async move {
+            base::task::spawn(async move {
                 match measure(&client, &name, path).await {
                     Ok(space) => _ = sender.send_replace(space),
                     Err(error) => tracing::warn!(claim = ?name, %error, "claim not measured"),

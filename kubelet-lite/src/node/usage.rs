@@ -77,7 +77,7 @@ impl Sample {
             let time = time.unwrap_or_else(|| now_nanos(&Clock::default()));
             Self { time, pods, usage: usage.chain([node]).collect() }
         };
-        tokio::task::spawn_blocking(read)
+        base::task::spawn_blocking(read)
             .await
             .map_err(|error| Error::Failed { operation: "read usage", reason: error.to_string() })
     }

@@ -205,7 +205,7 @@ fn spawn<K: Send + 'static>(
     cancel: CancellationToken,
     values: fn(K) -> Values,
 ) {
-    tokio::spawn(async move {
+    base::task::spawn(async move {
         let mut stream = std::pin::pin!(stream.default_backoff());
         let mut listed = None;
         while let Some(Some(event)) = cancel.run_until_cancelled(stream.next()).await {

@@ -61,7 +61,7 @@ impl ServiceCache {
         started
             .get_or_insert_with(|| {
                 let (sender, receiver) = watch::channel(None);
-                tokio::spawn(feed(self.client.clone(), self.cancel.clone(), sender));
+                base::task::spawn(feed(self.client.clone(), self.cancel.clone(), sender));
                 receiver
             })
             .clone()

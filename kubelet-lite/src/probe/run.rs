@@ -110,8 +110,10 @@ impl Probers {
                 probe: probe.clone(),
                 started_at: container.started_at,
             };
-            self.tasks
-                .insert(key, AbortOnDropHandle::new(tokio::spawn(prober.run().in_current_span())));
+            self.tasks.insert(
+                key,
+                AbortOnDropHandle::new(base::task::spawn(prober.run().in_current_span())),
+            );
         }
     }
 }

@@ -96,7 +96,7 @@ fn stream(
     let turn = SAVES.try_acquire().map_err(busy)?;
     let (sender, pieces) = mpsc::channel(1);
     // It ends with the response, at its next write.
-    tokio::task::spawn_blocking(move || {
+    base::task::spawn_blocking(move || {
         let mut output = BufWriter::with_capacity(PIECE_BYTES, Pieces(sender));
         if let Err(error) = write(&mut output).and(output.flush()) {
             tracing::warn!(%error, volume = name, "a volume is not saved");

@@ -104,7 +104,7 @@ fn switch(
     // The listener waits for the holder of the upgrade, and tells it when to end.
     let session =
         session::run(upgrade, agreement.transport, service, node.policy.stream_idle_timeout);
-    tokio::spawn(session.in_current_span());
+    base::task::spawn(session.in_current_span());
     Ok((StatusCode::SWITCHING_PROTOCOLS, agreement.headers).into_response())
 }
 

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base::task::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 use tokio_util::task::AbortOnDropHandle;
@@ -71,24 +72,28 @@ impl Halt {
     }
 
     /// Begins to stop the pods of the stage, unless that is under way. The node starts no new pod from now on.
-    pub async fn advance(&self, stage: Stage) -> Result<Remaining, runtime::Error> {
-        self.pods.close(stage.max_grace_seconds);
-        let mut remaining = Remaining::default();
-        let is_due = |handle: &Handle| stage.has_critical || !handle.pod().is_critical();
-        for handle in self.pods.all().iter().filter(|handle| is_due(handle)) {
-            handle.halt(stage.max_grace_seconds);
-            remaining.unreported += usize::from(!is_reported(handle));
-        }
-        let mut sandboxes = self.runtime.list_pod_sandboxes().await?;
-        sandboxes.retain(|sandbox| sandbox.state == SandboxState::Ready);
-        for sandbox in &sandboxes {
-            let grace_seconds = match self.pods.get(&sandbox.uid) {
-                Some(handle) => is_due(&handle).then(|| handle.pod().grace_seconds()),
-                None => self.advance_unattended(stage, sandbox).await,
-            };
-            remaining.running.extend(grace_seconds.map(|seconds| stage.describe(sandbox, seconds)));
-        }
-        Ok(remaining)
+    pub fn advance(&self, stage: Stage) -> BoxFuture<'_, Result<Remaining, runtime::Error>> {
+        Box::pin(async move {
+            self.pods.close(stage.max_grace_seconds);
+            let mut remaining = Remaining::default();
+            let is_due = |handle: &Handle| stage.has_critical || !handle.pod().is_critical();
+            for handle in self.pods.all().iter().filter(|handle| is_due(handle)) {
+                handle.halt(stage.max_grace_seconds);
+                remaining.unreported += usize::from(!is_reported(handle));
+            }
+            let mut sandboxes = self.runtime.list_pod_sandboxes().await?;
+            sandboxes.retain(|sandbox| sandbox.state == SandboxState::Ready);
+            for sandbox in &sandboxes {
+                let grace_seconds = match self.pods.get(&sandbox.uid) {
+                    Some(handle) => is_due(&handle).then(|| handle.pod().grace_seconds()),
+                    None => self.advance_unattended(stage, sandbox).await,
+                };
+                remaining
+                    .running
+                    .extend(grace_seconds.map(|seconds| stage.describe(sandbox, seconds)));
+            }
+            Ok(remaining)
+        })
     }
 
     /// Returns the pod's grace period in seconds, for as long as the stage has to wait for it.
@@ -108,29 +113,31 @@ impl Halt {
                 record,
                 deadline: Instant::now() + granted,
             };
-            AbortOnDropHandle::new(tokio::spawn(pod.stop()))
+            AbortOnDropHandle::new(base::task::spawn(pod.stop()))
         });
         (!stop.is_finished()).then_some(grace_seconds)
     }
 
     /// Saves the results of tasks that the API may not have, before the runtime's records go.
-    pub async fn finish(&self) -> Result<(), runtime::Error> {
-        self.unattended.lock().await.clear();
-        for container in self.runtime.list_containers(None).await? {
-            let handle = self.pods.get(&container.pod_uid);
-            let is_settled = handle.is_some_and(|handle| {
-                handle.is_gone()
-                    || handle.disruption().is_some()
-                    || handle.pod().status.is_terminal()
-            });
-            if container.state == ContainerState::Exited
-                && !is_settled
-                && let Err(error) = runs::keep_exit(&self.layout, &container).await
-            {
-                tracing::warn!(%error, "a task's result is not saved, and it will count as failed");
+    pub fn finish(&self) -> BoxFuture<'_, Result<(), runtime::Error>> {
+        Box::pin(async move {
+            self.unattended.lock().await.clear();
+            for container in self.runtime.list_containers(None).await? {
+                let handle = self.pods.get(&container.pod_uid);
+                let is_settled = handle.is_some_and(|handle| {
+                    handle.is_gone()
+                        || handle.disruption().is_some()
+                        || handle.pod().status.is_terminal()
+                });
+                if container.state == ContainerState::Exited
+                    && !is_settled
+                    && let Err(error) = runs::keep_exit(&self.layout, &container).await
+                {
+                    tracing::warn!(%error, "a task's result is not saved, and it will count as failed");
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 

@@ -81,7 +81,7 @@ async fn serve(mut channels: Channels, target: Target) {
         };
         let is_data = channel.header("streamtype") == "data";
         let (data, error) = if is_data { (channel, other) } else { (other, channel) };
-        connections.spawn(forward(target.clone(), data, error));
+        base::task::spawn_in(&mut connections, forward(target.clone(), data, error));
     }
     while connections.join_next().await.is_some() {}
 }

@@ -188,7 +188,7 @@ impl Runtime for Containers {
             let sizes = written.iter().map(|path| runtime_contract::host::disk::usage(path));
             sizes.sum::<u64>().saturating_sub(copied)
         };
-        tokio::task::spawn_blocking(measure).await.ok()
+        base::task::spawn_blocking(measure).await.ok()
     }
 
     fn usage(&self, id: &str) -> Option<Usage> {
@@ -274,7 +274,7 @@ impl Runtime for Containers {
                 reason: error.to_string(),
             })
         };
-        match tokio::task::spawn_blocking(work).await {
+        match base::task::spawn_blocking(work).await {
             Ok(Ok(Some(image))) => Ok(image),
             Ok(Ok(None)) => Err(pull_failed(name, "the node is stopping")),
             Ok(Err(error)) if error.depends_on_credentials() => {

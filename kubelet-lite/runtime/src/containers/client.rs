@@ -73,7 +73,7 @@ impl ShimClient {
     fn over(stream: UnixStream, listener: Listener) -> Self {
         let (reader, writer) = stream.into_split();
         let waiting: Arc<Pending> = Arc::new(Mutex::new(Some(HashMap::new())));
-        let reader = tokio::spawn(read(reader, waiting.clone(), listener)).abort_handle();
+        let reader = base::task::spawn(read(reader, waiting.clone(), listener)).abort_handle();
         Self { writer: tokio::sync::Mutex::new(writer), waiting, reader }
     }
 

@@ -93,7 +93,7 @@ impl Drop for Running {
         }
         if !self.exited {
             let (shim, exec) = (self.shim.clone(), self.exec);
-            tokio::spawn(async move { shim.call(Request::KillExec { exec }).await });
+            base::task::spawn(async move { _ = shim.call(Request::KillExec { exec }).await });
         }
     }
 }

@@ -11,6 +11,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use base::task::BoxFuture;
 use network::Names;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -161,20 +162,25 @@ pub fn has_processes(names: &Names) -> bool {
 
 /// Lists what a cluster has on this host. `runtime_dir` adds the mounts and shims below that directory,
 /// which no other cluster may use by now.
-pub async fn find(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Leftover>, Error> {
-    let mut found = find_local(names, runtime_dir)?;
-    let network = network::leftovers(names).await.map_err(failed(REMOVE))?;
-    found.extend(network.links.into_iter().map(Leftover::Interface));
-    found.extend(network.namespaces.into_iter().map(Leftover::Namespace));
-    let group = names.cgroup();
-    if cgroup::children("/").contains(&group) {
-        found.push(Leftover::Cgroup(group));
-    }
-    let scope = Scope::of(names);
-    if scope.has_processes() {
-        found.push(Leftover::Cgroup(scope.unit().to_owned()));
-    }
-    Ok(found)
+pub fn find<'a>(
+    names: &'a Names,
+    runtime_dir: Option<&'a Path>,
+) -> BoxFuture<'a, Result<Vec<Leftover>, Error>> {
+    Box::pin(async move {
+        let mut found = find_local(names, runtime_dir)?;
+        let network = network::leftovers(names).await.map_err(failed(REMOVE))?;
+        found.extend(network.links.into_iter().map(Leftover::Interface));
+        found.extend(network.namespaces.into_iter().map(Leftover::Namespace));
+        let group = names.cgroup();
+        if cgroup::children("/").contains(&group) {
+            found.push(Leftover::Cgroup(group));
+        }
+        let scope = Scope::of(names);
+        if scope.has_processes() {
+            found.push(Leftover::Cgroup(scope.unit().to_owned()));
+        }
+        Ok(found)
+    })
 }
 
 fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Leftover>, Error> {
@@ -209,26 +215,31 @@ fn is_pods(path: &Path, runtime_dir: &Path) -> bool {
 
 /// Kills and removes what [`find`] lists, and the cluster's nftables table. Goes on after a failure and
 /// returns the first. Idempotent.
-pub async fn remove(names: &Names, runtime_dir: Option<&Path>) -> Result<(), Error> {
-    let (group, found) = (group(names), find_local(names, runtime_dir)?);
-    let scope = Scope::of(names);
-    let local = blocking(REMOVE, move || {
-        // Shims first: they would report the end of their containers to nobody.
-        for leftover in &found {
-            if let Leftover::Shim(shim) = leftover {
-                shim.kill();
+pub fn remove<'a>(
+    names: &'a Names,
+    runtime_dir: Option<&'a Path>,
+) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        let (group, found) = (group(names), find_local(names, runtime_dir)?);
+        let scope = Scope::of(names);
+        let local = blocking(REMOVE, move || {
+            // Shims first: they would report the end of their containers to nobody.
+            for leftover in &found {
+                if let Leftover::Shim(shim) = leftover {
+                    shim.kill();
+                }
             }
-        }
-        let mut result = scope.kill().and(cgroup::remove(&group)).map_err(failed(REMOVE));
-        for leftover in &found {
-            if let Leftover::Mount(point) = leftover {
-                result = result.and(mounts::unmount(point).map_err(failed(REMOVE)));
+            let mut result = scope.kill().and(cgroup::remove(&group)).map_err(failed(REMOVE));
+            for leftover in &found {
+                if let Leftover::Mount(point) = leftover {
+                    result = result.and(mounts::unmount(point).map_err(failed(REMOVE)));
+                }
             }
-        }
-        result
-    });
-    let local = local.await;
-    local.and(network::cleanup(names).await.map_err(failed(REMOVE)))
+            result
+        });
+        let local = local.await;
+        local.and(network::cleanup(names).await.map_err(failed(REMOVE)))
+    })
 }
 
 fn group(names: &Names) -> String {

@@ -33,7 +33,7 @@ impl PortProxy {
         for port in &ports.ports {
             let listener =
                 listen(port).await.map_err(|reason| format!("hostPort {port}: {reason}"))?;
-            let accepting = tokio::spawn(accept(listener, ports.address, port.container_port));
+            let accepting = base::task::spawn(accept(listener, ports.address, port.container_port));
             forwards.push(Forward(accepting.abort_handle()));
         }
         self.0
@@ -81,7 +81,9 @@ async fn accept(listener: TcpListener, pod: Ipv4Addr, port: u16) {
         match listener.accept().await {
             Ok((client, _)) => {
                 let slot = room.take().await;
-                connections.spawn(pass_on(slot, client, pod, port));
+                base::task::spawn_in(&mut connections, async move {
+                    _ = pass_on(slot, client, pod, port).await;
+                });
             }
             Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
         }

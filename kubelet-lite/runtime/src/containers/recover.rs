@@ -191,7 +191,7 @@ async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError>
         network::netns::delete(name)?;
     }
     let parent = containers.pods_cgroup.clone();
-    let swept = tokio::task::spawn_blocking(move || {
+    let swept = base::task::spawn_blocking(move || {
         for group in parent.groups() {
             let paths = cgroup::children(group).into_iter().map(|name| format!("{group}/{name}"));
             for stray in paths.filter(|path| !cgroups.contains(path)) {

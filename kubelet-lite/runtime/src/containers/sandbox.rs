@@ -183,7 +183,7 @@ impl Containers {
         }
         let nat = self.nat.clone();
         // Pods reach each other without these, so a failure is logged and the pod runs.
-        let _ = tokio::task::spawn_blocking(move || {
+        let _ = base::task::spawn_blocking(move || {
             if let Err(error) = network::nat::enable_forwarding() {
                 tracing::warn!(%error, "pods will not reach beyond this machine");
             }

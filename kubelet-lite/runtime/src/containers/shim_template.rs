@@ -84,7 +84,7 @@ impl ShimTemplate {
         let reply = self.exchange(directory.as_os_str().as_bytes(), &ends)?;
         let pid =
             Pid::from_raw(reply.max(0)).ok_or_else(|| io::Error::from_raw_os_error(-reply))?;
-        tokio::spawn(reap(pid, exits));
+        base::task::spawn(reap(pid, exits));
         Ok(())
     }
 

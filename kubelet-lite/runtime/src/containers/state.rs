@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use base::task::BoxFuture;
 use network::{Ipam, Names, NatTable};
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
@@ -52,45 +53,47 @@ pub struct Containers {
 impl Containers {
     /// Opens the runtime's directory, adopts the pods that an earlier runtime left running, and
     /// removes what it left unfinished. Fails where [`check`] does.
-    pub async fn open(config: ContainersConfig) -> Result<Arc<Self>, OpenError> {
-        check().map_err(OpenError::Unsupported)?;
-        for path in [config.root.clone(), config.root.join("sandboxes")] {
-            let created = private::create_directory(&path);
-            created.map_err(|source| OpenError::Io { operation: "create", path, source })?;
-        }
-        // With the ranges of further nodes.
-        network::node_netns::has_pods(config.cluster_cidr);
-        let names = Names::of(&config.cluster_id);
-        let ipam = Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?;
-        let scope = Scope::offered(&names);
-        // Earlier releases have started pods there under systemd too.
-        let plain = format!("/{}", names.cgroup());
-        let group = scope.as_ref().map_or(plain.clone(), Scope::pods);
-        let isolated = network::isolation::node_name();
-        let containers = Arc::new(Self {
-            scope,
-            pods_cgroup: Arc::new(AllPods::new(group, [plain])),
-            nat: Arc::new(
-                NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)
-                    .with_ipv6(config.ipv6),
-            ),
-            published: Vec::new(),
-            proxy: Arc::default(),
-            rootless: Rootless::detect(),
-            stopping: CancellationToken::new(),
-            names,
-            store: Store::open(config.root.join("images"))?.for_node(isolated.as_deref()),
-            ipam: Arc::new(Mutex::new(ipam)),
-            available: capability::available(),
-            events: Arc::new(Events::default()),
-            pause_rootfs: Arc::default(),
-            shim_template: Arc::default(),
-            bridge: Arc::default(),
-            pods: Arc::default(),
-            config,
-        });
-        recover::recover(&containers).await?;
-        Ok(containers)
+    pub fn open(config: ContainersConfig) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
+        Box::pin(async move {
+            check().map_err(OpenError::Unsupported)?;
+            for path in [config.root.clone(), config.root.join("sandboxes")] {
+                let created = private::create_directory(&path);
+                created.map_err(|source| OpenError::Io { operation: "create", path, source })?;
+            }
+            // With the ranges of further nodes.
+            network::node_netns::has_pods(config.cluster_cidr);
+            let names = Names::of(&config.cluster_id);
+            let ipam = Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?;
+            let scope = Scope::offered(&names);
+            // Earlier releases have started pods there under systemd too.
+            let plain = format!("/{}", names.cgroup());
+            let group = scope.as_ref().map_or(plain.clone(), Scope::pods);
+            let isolated = network::isolation::node_name();
+            let containers = Arc::new(Self {
+                scope,
+                pods_cgroup: Arc::new(AllPods::new(group, [plain])),
+                nat: Arc::new(
+                    NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)
+                        .with_ipv6(config.ipv6),
+                ),
+                published: Vec::new(),
+                proxy: Arc::default(),
+                rootless: Rootless::detect(),
+                stopping: CancellationToken::new(),
+                names,
+                store: Store::open(config.root.join("images"))?.for_node(isolated.as_deref()),
+                ipam: Arc::new(Mutex::new(ipam)),
+                available: capability::available(),
+                events: Arc::new(Events::default()),
+                pause_rootfs: Arc::default(),
+                shim_template: Arc::default(),
+                bridge: Arc::default(),
+                pods: Arc::default(),
+                config,
+            });
+            recover::recover(&containers).await?;
+            Ok(containers)
+        })
     }
 
     /// The image store of this runtime, for listing and importing images.
@@ -140,7 +143,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     operation: &'static str,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = base::task::spawn_blocking(work).await;
     done.unwrap_or_else(|error| Err(failed(operation)(error)))
 }
 

@@ -90,7 +90,7 @@ async fn open(pod: &Pod, request: Request) -> Result<Ends, String> {
     }
     let shim = pod.state().shim.clone().ok_or("the pod does not run")?;
     // In a task: a client that leaves must not cut a frame to the shim short.
-    let opened = tokio::spawn(async move { shim.open(request).await }).await;
+    let opened = base::task::spawn_for_result(async move { shim.open(request).await }).await;
     opened.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use base::order::CollectOrdered;
+use base::task::BoxFuture;
 use network::Names;
 use prost::Message;
 
@@ -66,25 +67,27 @@ pub(super) struct Known {
 }
 
 impl Cri {
-    pub async fn connect(config: CriConfig) -> Result<Arc<Self>, Error> {
-        let mut cri = Self {
-            runtime: Client::new(&config.runtime_socket),
-            images: Client::new(&config.image_socket),
-            version: String::new(),
-            events: Events::default(),
-            nat: None,
-            pods_cgroup: Arc::new(AllPods::new(format!("/{}", config.names.cgroup()), [])),
-            known: Mutex::default(),
-            config,
-        };
-        cri.greet().await.map_err(failed("no CRI v1 runtime answers"))?;
-        if let Some(network) = &cri.config.network {
-            let installed = network.install(&cri.config.names);
-            cri.nat = Some(installed.map_err(failed("install the pod network"))?);
-        }
-        let cri = Arc::new(cri);
-        tokio::spawn(super::relist::run(Arc::downgrade(&cri))); // Ends with the runtime.
-        Ok(cri)
+    pub fn connect(config: CriConfig) -> BoxFuture<'static, Result<Arc<Self>, Error>> {
+        Box::pin(async move {
+            let mut cri = Self {
+                runtime: Client::new(&config.runtime_socket),
+                images: Client::new(&config.image_socket),
+                version: String::new(),
+                events: Events::default(),
+                nat: None,
+                pods_cgroup: Arc::new(AllPods::new(format!("/{}", config.names.cgroup()), [])),
+                known: Mutex::default(),
+                config,
+            };
+            cri.greet().await.map_err(failed("no CRI v1 runtime answers"))?;
+            if let Some(network) = &cri.config.network {
+                let installed = network.install(&cri.config.names);
+                cri.nat = Some(installed.map_err(failed("install the pod network"))?);
+            }
+            let cri = Arc::new(cri);
+            base::task::spawn(super::relist::run(Arc::downgrade(&cri))); // Ends with the runtime.
+            Ok(cri)
+        })
     }
 
     async fn greet(&mut self) -> Result<(), Status> {

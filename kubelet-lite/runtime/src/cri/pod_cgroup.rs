@@ -27,7 +27,7 @@ pub async fn create(cri: &Cri, sandbox: &SandboxConfig) -> io::Result<Option<Str
         None => {
             let parent = cri.pods_cgroup.clone();
             let create = move || parent.provide().and_then(|()| cgroup::create(&group, &limits));
-            tokio::task::spawn_blocking(create).await??
+            base::task::spawn_blocking(create).await??
         }
     }
     Ok(Some(path))
@@ -38,7 +38,7 @@ pub async fn bound_all(cri: &Cri, mut limits: Resources) -> io::Result<()> {
     match cri.config.cgroup_driver {
         CgroupDriver::Cgroupfs => {
             let parent = cri.pods_cgroup.clone();
-            tokio::task::spawn_blocking(move || parent.bound(limits)).await?
+            base::task::spawn_blocking(move || parent.bound(limits)).await?
         }
         CgroupDriver::Systemd if Path::new(slice::SOCKET).exists() => {
             let postponed = all_pods::postpone_memory(slice::PARENT, &mut limits);
@@ -58,10 +58,10 @@ pub fn usage_of_all(cri: &Cri) -> Option<PodsUsage> {
 pub async fn resize(path: Option<String>, limits: Resources) -> io::Result<()> {
     let Some(path) = path else { return Ok(()) };
     let Some(unit) = slice::unit(&path).map(str::to_owned) else {
-        return tokio::task::spawn_blocking(move || cgroup::resize(&path, &limits, &[])).await?;
+        return base::task::spawn_blocking(move || cgroup::resize(&path, &limits, &[])).await?;
     };
     let checked = limits.clone();
-    tokio::task::spawn_blocking(move || cgroup::check_usage(&path, &checked)).await??;
+    base::task::spawn_blocking(move || cgroup::check_usage(&path, &checked)).await??;
     slice::set_limits(&unit, &limits).await
 }
 
@@ -69,6 +69,6 @@ pub async fn remove(path: Option<String>) -> io::Result<()> {
     let Some(path) = path else { return Ok(()) };
     match slice::unit(&path) {
         Some(unit) => slice::stop(unit).await,
-        None => tokio::task::spawn_blocking(move || cgroup::remove(&path)).await?,
+        None => base::task::spawn_blocking(move || cgroup::remove(&path)).await?,
     }
 }

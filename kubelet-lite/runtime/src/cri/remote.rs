@@ -117,7 +117,7 @@ pub async fn connection(url: &str, port: u16) -> io::Result<DuplexStream> {
     let (sender, receiver) = spdy_client::open(url, "portforward.k8s.io", &streams).await?;
     let (near, far) = tokio::io::duplex(CHUNK_BYTES);
     // Ends with the server's side, which follows the end of the input.
-    tokio::spawn(async move {
+    base::task::spawn(async move {
         let (mut input, output) = tokio::io::split(far);
         let mut receiving = std::pin::pin!(forward(receiver, output));
         tokio::select! {

@@ -1,6 +1,7 @@
 //! Pulls of images from registries.
 
 use bytes::Bytes;
+use futures::future::LocalBoxFuture;
 use futures::{StreamExt, TryStreamExt};
 
 use super::archive::INDEX_DEPTH;
@@ -25,26 +26,30 @@ const PARALLEL_DOWNLOADS: usize = 3;
 /// An image that the store has costs one HEAD. Pulls of one image take turns, so it is fetched once.
 /// A failed pull keeps the blobs that it has, complete or not, for the next one, unless the disk is
 /// full or the image cannot be unpacked.
-pub async fn pull(
-    store: &Store,
-    registries: &Registries,
-    reference: &Reference,
+pub fn pull<'a>(
+    store: &'a Store,
+    registries: &'a Registries,
+    reference: &'a Reference,
     credentials: Option<Credentials>,
-) -> Result<ImageRecord, Error> {
-    let hosts = Hosts::new(registries, reference, credentials)?;
-    let name = reference.digest().or(reference.tag()).expect("a reference has a tag or a digest");
-    let (digest, document) = hosts.resolve(name).await?;
-    let _turn = Turn::take(store, reference, &digest).await?;
-    let pull = Pull { store, reference, hosts, staging: Staging::begin_pull(store, reference)? };
-    let (manifest, digest) = match (pull.stored(&digest)?, document) {
-        (Some(manifest), _) => (manifest, digest),
-        (None, Some(document)) => (pull.manifest(&document, &digest).await?, digest),
-        (None, None) => {
-            let (document, digest) = pull.document(digest).await?;
-            (pull.manifest(&document, &digest).await?, digest)
-        }
-    };
-    pull.run(manifest, &digest).await
+) -> LocalBoxFuture<'a, Result<ImageRecord, Error>> {
+    Box::pin(async move {
+        let hosts = Hosts::new(registries, reference, credentials)?;
+        let name =
+            reference.digest().or(reference.tag()).expect("a reference has a tag or a digest");
+        let (digest, document) = hosts.resolve(name).await?;
+        let _turn = Turn::take(store, reference, &digest).await?;
+        let pull =
+            Pull { store, reference, hosts, staging: Staging::begin_pull(store, reference)? };
+        let (manifest, digest) = match (pull.stored(&digest)?, document) {
+            (Some(manifest), _) => (manifest, digest),
+            (None, Some(document)) => (pull.manifest(&document, &digest).await?, digest),
+            (None, None) => {
+                let (document, digest) = pull.document(digest).await?;
+                (pull.manifest(&document, &digest).await?, digest)
+            }
+        };
+        pull.run(manifest, &digest).await
+    })
 }
 
 struct Pull<'a> {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use base::task::BoxFuture;
 use kube::Client;
 
 use super::docker;
@@ -34,24 +35,26 @@ impl NodeCredentials {
 
     /// The credentials for an image, and what went wrong in the search, which is logged too. `root` is
     /// the kubelet's directory. Without a pod, no provider gets a token of a service account.
-    pub async fn find(
-        &self,
-        image: &str,
-        root: &Path,
-        pod: Option<(&Client, &Pod)>,
-    ) -> (Vec<PullCredentials>, Vec<String>) {
-        let Ok(image) = Reference::parse(image) else {
-            return (vec![], vec![]); // The pull itself refuses the name.
-        };
-        let mut files = vec![root.join(docker::FILE)];
-        files.extend_from_slice(&self.files);
-        files.push(root.join(docker::OLD_FILE));
-        let mut faults = vec![];
-        let mut found = docker::find(&files, &image, &mut faults).await;
-        found.extend(self.providers.find(&image, pod, &mut faults).await);
-        for fault in &faults {
-            tracing::warn!(%image, "credentials of the node: {fault}");
-        }
-        (found, faults)
+    pub fn find<'a>(
+        &'a self,
+        image: &'a str,
+        root: &'a Path,
+        pod: Option<(&'a Client, &'a Pod)>,
+    ) -> BoxFuture<'a, (Vec<PullCredentials>, Vec<String>)> {
+        Box::pin(async move {
+            let Ok(image) = Reference::parse(image) else {
+                return (vec![], vec![]); // The pull itself refuses the name.
+            };
+            let mut files = vec![root.join(docker::FILE)];
+            files.extend_from_slice(&self.files);
+            files.push(root.join(docker::OLD_FILE));
+            let mut faults = vec![];
+            let mut found = docker::find(&files, &image, &mut faults).await;
+            found.extend(self.providers.find(&image, pod, &mut faults).await);
+            for fault in &faults {
+                tracing::warn!(%image, "credentials of the node: {fault}");
+            }
+            (found, faults)
+        })
     }
 }

@@ -83,7 +83,7 @@ impl Images {
         scope.shared.container_event(pod, &spec.name, Normal, "Pulling", message);
         let begun = Instant::now();
         // A task of its own: if the pod is deleted, the pull still ends with its record.
-        let pull = tokio::spawn(
+        let pull = base::task::spawn_for_result(
             credentials::pull_and_record(
                 scope.shared.clone(),
                 pod.clone(),
