@@ -4,6 +4,8 @@ use nix::mount::{MsFlags, mount};
 
 use runtime_contract::RuntimeKind;
 
+use crate::containers::Unsupported;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     /// Never `Auto`.
@@ -55,10 +57,10 @@ fn given(kind: RuntimeKind) -> Choice {
 }
 
 /// Fails with a reason if the kernel does not support overlayfs.
-pub fn overlayfs() -> Result<(), String> {
+pub fn overlayfs() -> Result<(), Unsupported> {
     let is_listed = || match std::fs::read_to_string("/proc/filesystems") {
         Ok(known) => Ok(known.split_whitespace().any(|name| name == "overlay")),
-        Err(error) => Err(format!("/proc/filesystems: {error}")),
+        Err(error) => Err(Unsupported::FileSystemsUnreadable(error.to_string())),
     };
     if is_listed()? {
         return Ok(());
@@ -68,7 +70,7 @@ pub fn overlayfs() -> Result<(), String> {
     if is_listed()? {
         return Ok(());
     }
-    Err("the kernel does not list overlay in /proc/filesystems (modprobe overlay)".to_owned())
+    Err(Unsupported::NoOverlay)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 
 use super::descriptors::{self, Ends};
 use super::directory::SHIM_SOCKET;
-use super::protocol::{Decoder, ExitEvent, FRAME_LIMIT, Frame, Reply, Request};
+use super::protocol::{Decoder, ExitEvent, FRAME_LIMIT, Failure, Frame, Reply, Request};
 
 /// Timeout of a request. A shim answers in milliseconds, unless a start waits for a slow disk or the
 /// pod's end for its processes.
@@ -109,11 +109,10 @@ impl ShimClient {
             return Err(ShimError::Disconnected);
         }
         match wait_for(receiver).await {
-            // Shims of earlier versions, and runc, tell it only by this prefix.
-            Some(Ok((Reply::Failed { reason }, _))) if reason.starts_with("exec: ") => {
-                Err(ShimError::NoProgram(reason))
-            }
-            Some(Ok((Reply::Failed { reason }, _))) => Err(ShimError::Refused(reason)),
+            Some(Ok((Reply::Failed { reason }, _))) => Err(match reason {
+                Failure::NoProgram(message) => ShimError::NoProgram(message),
+                Failure::Refused(message) => ShimError::Refused(message),
+            }),
             Some(Ok(reply)) => Ok(reply),
             Some(Err(_)) => Err(ShimError::Disconnected),
             None => {

@@ -55,7 +55,7 @@ impl ContainersConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error("containers cannot run here: {0}")]
-    Unsupported(String),
+    Unsupported(Unsupported),
     #[error(transparent)]
     Image(#[from] crate::image::Error),
     #[error(transparent)]
@@ -64,11 +64,35 @@ pub enum OpenError {
     Io { operation: &'static str, path: PathBuf, source: std::io::Error },
 }
 
+/// The reason why this machine cannot run containers.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unsupported {
+    #[error("network namespaces and cgroups need root")]
+    NotRoot,
+    #[error(
+        "{} does not list {}: the kernel or the outer container does not provide them",
+        file.display(),
+        missing.join(", ")
+    )]
+    Controllers { file: PathBuf, missing: Vec<&'static str> },
+    /// The cgroup hierarchy cannot be read or written.
+    #[error("{0}")]
+    Cgroups(String),
+    #[error("the kernel refuses new namespaces: {0}")]
+    Namespaces(nix::errno::Errno),
+    #[error("the check for namespaces panicked")]
+    CheckPanicked,
+    #[error("/proc/filesystems: {0}")]
+    FileSystemsUnreadable(String),
+    #[error("the kernel does not list overlay in /proc/filesystems (modprobe overlay)")]
+    NoOverlay,
+}
+
 /// Fails with a reason of one line if this machine cannot run containers. Takes well under a
 /// millisecond and leaves nothing behind.
-pub fn check() -> Result<(), String> {
+pub fn check() -> Result<(), Unsupported> {
     if !nix::unistd::geteuid().is_root() {
-        return Err("network namespaces and cgroups need root".to_owned());
+        return Err(Unsupported::NotRoot);
     }
     // Without root, containers may do without limits.
     if !network::isolation::is_rootless() {
@@ -82,7 +106,7 @@ pub fn check() -> Result<(), String> {
     });
     match made.join() {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(errno)) => Err(format!("the kernel refuses new namespaces: {errno}")),
-        Err(_) => Err("the check for namespaces panicked".to_owned()),
+        Ok(Err(errno)) => Err(Unsupported::Namespaces(errno)),
+        Err(_) => Err(Unsupported::CheckPanicked),
     }
 }

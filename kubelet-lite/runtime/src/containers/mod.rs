@@ -72,7 +72,7 @@ mod user;
 mod volume;
 
 pub use cgroup::{MAX_PIDS, delegation, nest};
-pub use config::{ContainersConfig, OpenError, check};
+pub use config::{ContainersConfig, OpenError, Unsupported, check};
 pub use handler::Handlers;
 pub use mount_tree::MountTree;
 pub use shim::shim_main;

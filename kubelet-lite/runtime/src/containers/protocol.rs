@@ -27,6 +27,8 @@ pub(crate) const HOOKING_SHIM: u32 = 5;
 pub(crate) const FRAME_LIMIT: usize = 1 << 20;
 /// Longest output of [`Request::Exec`] that is kept, in bytes for each stream; the rest is dropped.
 pub(crate) const EXEC_OUTPUT_LIMIT: usize = 16 << 20;
+/// Beginning of the message of [`Failure::NoProgram`].
+pub(crate) const NO_PROGRAM: &str = "exec: ";
 const LENGTH_BYTES: usize = 4;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,12 +121,42 @@ pub(crate) enum Reply {
         containers: Vec<Status>,
     },
     Failed {
-        reason: String,
+        reason: Failure,
     },
     /// A file descriptor for each of the streams comes with the frame.
     Opened {
         streams: Vec<StreamKind>,
     },
+}
+
+/// The cause of a failed request, with its message.
+///
+/// A frame has only the message, in which [`NO_PROGRAM`] marks the first variant. Shims of all versions and runc
+/// write that form.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub(crate) enum Failure {
+    /// The command is missing in the container, or is not a program.
+    NoProgram(String),
+    Refused(String),
+}
+
+impl From<String> for Failure {
+    fn from(message: String) -> Self {
+        if message.starts_with(NO_PROGRAM) {
+            Self::NoProgram(message)
+        } else {
+            Self::Refused(message)
+        }
+    }
+}
+
+impl From<Failure> for String {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::NoProgram(message) | Failure::Refused(message) => message,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -244,7 +276,10 @@ mod tests {
                 id: 7,
                 request: Request::Signal { container: "c".into(), signal: 15 },
             },
-            Frame::Reply { id: 7, reply: Reply::Failed { reason: "kein Prozeß".into() } },
+            Frame::Reply {
+                id: 7,
+                reply: Reply::Failed { reason: Failure::Refused("kein Prozeß".into()) },
+            },
             Frame::Exit(ExitEvent::Container(Status {
                 container: "c".into(),
                 phase: Phase::Exited,
@@ -287,5 +322,17 @@ mod tests {
         let mut decoder = Decoder::default();
         decoder.push(&[2, 0, 0, 0, b'{', b']']);
         assert!(matches!(decoder.next(), Err(CodecError::Malformed { .. })));
+    }
+
+    #[test]
+    fn failures_keep_the_form_of_earlier_shims() {
+        for (json, reason) in [
+            (r#"{"Failed":{"reason":"exec: x"}}"#, Failure::NoProgram("exec: x".into())),
+            (r#"{"Failed":{"reason":"exec x"}}"#, Failure::Refused("exec x".into())),
+        ] {
+            let reply = Reply::Failed { reason };
+            assert_eq!(serde_json::to_string(&reply).unwrap(), json);
+            assert_eq!(serde_json::from_slice::<Reply>(json.as_bytes()).unwrap(), reply);
+        }
     }
 }

@@ -37,8 +37,26 @@ pub enum Resized {
     Restart(Arc<Pod>, Vec<String>),
 }
 
-/// Type, reason and message of a condition.
-type Obstacle = (&'static str, &'static str, String);
+/// The cause for which a resize is not in force, with the message of its condition.
+#[derive(Clone)]
+enum Obstacle {
+    /// The node is too small, so the resize is not tried again.
+    Infeasible(String),
+    /// Other pods hold the room.
+    Deferred(String),
+    /// The runtime has refused.
+    Failed(String),
+}
+
+impl Obstacle {
+    fn reason(&self) -> &'static str {
+        match self {
+            Self::Infeasible(_) => "Infeasible",
+            Self::Deferred(_) => "Deferred",
+            Self::Failed(_) => "Error",
+        }
+    }
+}
 
 impl Resize {
     pub fn condition(&self) -> Option<&Condition> {
@@ -145,12 +163,18 @@ impl Resize {
     }
 
     fn report(&mut self, scope: &Scope, pod: &Pod, obstacle: Option<Obstacle>) {
-        let Some((kind, reason, message)) = obstacle else {
+        let Some(obstacle) = obstacle else {
             (self.condition, self.retry_at) = (None, None);
             return scope.shared.event(pod, Normal, "ResizeCompleted", "Pod resize completed");
         };
         let now = scope.shared.now();
-        self.retry_at = (reason != "Infeasible").then(|| scope.after(RETRY_SECONDS));
+        let may_pass = !matches!(obstacle, Obstacle::Infeasible(_));
+        self.retry_at = may_pass.then(|| scope.after(RETRY_SECONDS));
+        let reason = obstacle.reason();
+        let (kind, message) = match obstacle {
+            Obstacle::Infeasible(message) | Obstacle::Deferred(message) => (PENDING, message),
+            Obstacle::Failed(message) => (IN_PROGRESS, message),
+        };
         let since = pod.status.condition(kind).and_then(|old| old.last_transition_time);
         self.condition = Some(Box::new(Condition {
             kind: kind.to_owned(),
@@ -190,7 +214,7 @@ async fn apply_size(scope: &Scope, pod: &Pod, actual: &Actual) -> Result<(), Obs
         .map(|spec| (spec.name.clone(), config.policy.resources(pod, spec, memory)))
         .collect_map();
     let resized = config.runtime.resize(&sandbox.id, qos::pod_resources(pod), containers).await;
-    resized.map_err(|error| (IN_PROGRESS, "Error", error.to_string()))
+    resized.map_err(|error| Obstacle::Failed(error.to_string()))
 }
 
 fn has_same_size(a: &Pod, b: &Pod) -> bool {
@@ -222,16 +246,16 @@ fn needs_restart(old: (&Pod, &Container), new: (&Pod, &Container)) -> bool {
 }
 
 fn fit(name: &str, requested: i64, used: i64, capacity: i64) -> Result<(), Obstacle> {
-    let (reason, lack) = match requested {
-        _ if requested > capacity => {
-            ("Infeasible", format!("capacity: {name}, requested: {requested}"))
-        }
-        _ if requested > capacity - used => {
-            ("Deferred", format!("resource: {name}, requested: {requested}, used: {used}"))
-        }
-        _ => return Ok(()),
-    };
-    Err((PENDING, reason, format!("Node didn't have enough {lack}, capacity: {capacity}")))
+    let message = |lack| format!("Node didn't have enough {lack}, capacity: {capacity}");
+    if requested > capacity {
+        let lack = format!("capacity: {name}, requested: {requested}");
+        return Err(Obstacle::Infeasible(message(lack)));
+    }
+    if requested > capacity - used {
+        let lack = format!("resource: {name}, requested: {requested}, used: {used}");
+        return Err(Obstacle::Deferred(message(lack)));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -261,7 +285,10 @@ mod tests {
     #[test]
     fn a_request_fits_now_later_or_never() {
         for (requested, expected) in [(6, None), (7, Some("Deferred")), (11, Some("Infeasible"))] {
-            assert_eq!(fit("cpu", requested, 4, 10).err().map(|obstacle| obstacle.1), expected);
+            assert_eq!(
+                fit("cpu", requested, 4, 10).err().map(|obstacle| obstacle.reason()),
+                expected
+            );
         }
     }
 }

@@ -28,6 +28,7 @@ use runtime_contract::{Resources, SandboxConfig};
 pub(crate) use statistics::{interfaces_in, interfaces_of, statistics};
 pub(crate) use unified::weight;
 
+use crate::containers::Unsupported;
 use crate::metrics::{CGROUP_CREATE, CGROUP_DESTROY, Timer};
 pub(crate) use view::bind_hierarchies;
 
@@ -77,11 +78,11 @@ pub(crate) fn directory(path: &Path) -> PathBuf {
 }
 
 /// Fails with a reason if this process cannot create cgroups, or not limit them.
-pub(crate) fn check() -> Result<(), String> {
+pub(crate) fn check() -> Result<(), Unsupported> {
     if is_unified() {
         unified::check(root())?;
     }
-    check_writable()
+    check_writable().map_err(Unsupported::Cgroups)
 }
 
 /// The same for a node without root, which may lack the controller `cpu`: true if it has it.

@@ -7,6 +7,7 @@ use std::path::Path;
 use nix::errno::Errno;
 
 use super::{DEFAULT_PERIOD, process_limit};
+use crate::containers::Unsupported;
 use runtime_contract::Resources;
 
 /// Controllers that pods' limits need.
@@ -22,18 +23,12 @@ pub(super) const LEAF: &str = "init";
 const MOVE_ATTEMPTS: u32 = 100;
 
 /// Fails if a controller is not available at all: a limit that needs it could not be set.
-pub(super) fn check(root: &Path) -> Result<(), String> {
+pub(super) fn check(root: &Path) -> Result<(), Unsupported> {
     let file = root.join(CONTROLLERS_FILE);
-    let available =
-        fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-    match missing(&CONTROLLERS, &available).as_slice() {
-        [] => Ok(()),
-        missing => Err(format!(
-            "{} does not list {}: the kernel or the outer container does not provide them",
-            file.display(),
-            missing.join(", ")
-        )),
-    }
+    let available = fs::read_to_string(&file)
+        .map_err(|error| Unsupported::Cgroups(format!("{}: {error}", file.display())))?;
+    let missing = missing(&CONTROLLERS, &available);
+    if missing.is_empty() { Ok(()) } else { Err(Unsupported::Controllers { file, missing }) }
 }
 
 /// The controllers without which a group is of no use.
@@ -232,7 +227,7 @@ mod tests {
         let write = |path: &str, text: &str| fs::write(root.path().join(path), text).unwrap();
         write(CONTROLLERS_FILE, "cpu memory");
         let error = check(root.path()).expect_err("controllers are missing");
-        assert!(error.contains("does not list pids"), "{error}");
+        assert!(error.to_string().contains("does not list pids"), "{error}");
         write(CONTROLLERS_FILE, "cpu memory pids");
         assert_eq!(check(root.path()), Ok(()));
 

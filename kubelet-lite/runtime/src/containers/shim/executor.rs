@@ -19,6 +19,7 @@ use rustix::fs::{Mode, OFlags, ResolveFlags, fchmod, openat2};
 
 use super::{inherited, mount_check, privileges, terminal};
 use crate::containers::launch::DEFERRED_DEV;
+use crate::containers::protocol::NO_PROGRAM;
 use crate::containers::seccomp::Filter;
 
 /// Exit code of a container that could not be started, as in Docker.
@@ -182,7 +183,7 @@ fn lookup(args: &[String], env: &[String]) -> Result<PathBuf, String> {
         let path = PathBuf::from(name);
         return match is_program(&path) {
             Ok(()) => Ok(path),
-            Err(reason) => Err(format!("exec: {name:?}: stat {name}: {reason}")),
+            Err(reason) => Err(format!("{NO_PROGRAM}{name:?}: stat {name}: {reason}")),
         };
     }
     let path = env.iter().find_map(|pair| pair.strip_prefix("PATH=")).unwrap_or("");
@@ -195,8 +196,8 @@ fn lookup(args: &[String], env: &[String]) -> Result<PathBuf, String> {
         }
     }
     Err(match denied {
-        true => format!("exec: {name:?}: permission denied"),
-        false => format!("exec: {name:?}: executable file not found in $PATH"),
+        true => format!("{NO_PROGRAM}{name:?}: permission denied"),
+        false => format!("{NO_PROGRAM}{name:?}: executable file not found in $PATH"),
     })
 }
 

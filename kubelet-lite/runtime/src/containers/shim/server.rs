@@ -239,7 +239,7 @@ impl Server {
                 Ok(Reply::Done)
             }
         };
-        result.unwrap_or_else(|reason| Reply::Failed { reason })
+        result.unwrap_or_else(|reason| Reply::Failed { reason: reason.into() })
     }
 
     fn start_pause(&mut self, start: &StartPause) -> Result<Reply, String> {
