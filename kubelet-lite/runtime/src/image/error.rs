@@ -44,6 +44,9 @@ pub enum Error {
     Unknown { registry: String, reference: String },
     #[error("registry {registry} cannot be reached: {reason}")]
     Unreachable { registry: String, reason: String },
+    /// The registry's certificate is refused, which rules out a second attempt without TLS.
+    #[error("registry {registry} cannot be reached: {reason}")]
+    Untrusted { registry: String, reason: String },
     #[error("registry {registry}: {reason}")]
     Registry { registry: String, reason: String },
     /// The failures of a registry's mirrors and of itself.

@@ -39,7 +39,41 @@ pub enum Error {
     TooManyRedirects(usize),
 }
 
+/// A failure of a TLS handshake that the client's settings can mend.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsFault {
+    /// The server does not speak TLS.
+    NotTls,
+    /// No trusted authority has signed the server's certificate.
+    UnknownIssuer,
+    /// The server's certificate is refused for another reason, such as its names or its age.
+    InvalidCertificate,
+}
+
+impl TlsFault {
+    fn from_cause(cause: &(dyn std::error::Error + 'static)) -> Option<Self> {
+        if let Some(Error::NotTls) = cause.downcast_ref() {
+            return Some(Self::NotTls);
+        }
+        match cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref()? {
+            rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer) => {
+                Some(Self::UnknownIssuer)
+            }
+            rustls::Error::InvalidCertificate(_) => Some(Self::InvalidCertificate),
+            _ => None,
+        }
+    }
+}
+
 impl Error {
+    /// The fault of the handshake with the server or its proxy, if that is what has failed.
+    pub fn tls_fault(&self) -> Option<TlsFault> {
+        // The causes of a `PoolError` leave out the connector's error.
+        let first: &(dyn std::error::Error + 'static) =
+            if let Self::Pooled(pool) | Self::Stale(pool) = self { &pool.0 } else { self };
+        std::iter::successors(Some(first), |&cause| cause.source()).find_map(TlsFault::from_cause)
+    }
+
     /// Words the root cause as Go does: `connection refused`.
     pub(crate) fn connect(address: String, error: &(dyn std::error::Error + 'static)) -> Self {
         let root = std::iter::successors(Some(error), |error| (*error).source()).last();

@@ -24,7 +24,7 @@ mod url;
 pub use body::{Body, RequestBody};
 pub use client::{Client, Limits, read_up_to};
 pub use connector::{Connector, Dial, Versions};
-pub use error::Error;
+pub use error::{Error, TlsFault};
 pub use proxy::Proxy;
 pub use redirect::{Get, Redirects};
 pub use stream::Stream;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, USER_AGENT};
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt, Full};
-use http_client::{Client, Get, Redirects, is_loopback};
+use http_client::{Client, Get, Redirects, TlsFault, is_loopback};
 use hyper::body::Incoming;
 use runtime_contract::{Reference, is_digest};
 use serde::Deserialize;
@@ -33,9 +33,6 @@ const MAX_REDIRECTS: usize = 10;
 const MAX_CHALLENGES: usize = 3;
 const AGENT: &str = concat!("coracle/", env!("CARGO_PKG_VERSION"));
 const CONTENT_DIGEST: &str = "docker-content-digest";
-/// Words of the errors that settings can mend. The pool hands their types on as text alone.
-const UNTRUSTED: &str = "invalid peer certificate";
-const NOT_TLS: &str = "HTTP response to HTTPS client";
 
 /// Values of `Authorization` by [`origin`].
 type Authorizations = HashMap<String, HeaderValue>;
@@ -152,7 +149,9 @@ impl<'a> Registry<'a> {
         let mut session = self.session();
         if let (Err(failure), false) = (&answer, session.has_answered) {
             session.absence = Some(match &failure.error {
-                Error::Unreachable { reason, .. } => reason.clone(),
+                Error::Unreachable { reason, .. } | Error::Untrusted { reason, .. } => {
+                    reason.clone()
+                }
                 other => other.to_string(),
             });
         }
@@ -164,7 +163,7 @@ impl<'a> Registry<'a> {
         let session = self.session();
         self.endpoint.scheme == Scheme::Either
             && (session.is_plain || !session.has_answered)
-            && matches!(error, Error::Unreachable { reason, .. } if !reason.contains(UNTRUSTED))
+            && matches!(error, Error::Unreachable { .. })
     }
 
     /// Follows redirects, and answers the challenge of each host on the way once.
@@ -296,6 +295,7 @@ impl<'a> Registry<'a> {
     ) -> Result<Response<Incoming>, Failure> {
         let host = address.authority().map_or("", |authority| authority.as_str());
         let mut reason = String::new();
+        let mut fault = None;
         for client in &self.clients {
             let mut request = Request::new(Full::new(body.clone()));
             *request.method_mut() = method.clone();
@@ -307,17 +307,22 @@ impl<'a> Registry<'a> {
                     self.session().has_answered = true;
                     return Ok(response);
                 }
-                Err(error) => reason = chain(&error),
+                Err(error) => {
+                    reason = chain(&error);
+                    fault = error.tls_fault();
+                }
             }
             // Only a server of an unknown authority may suit the next client.
-            if !reason.contains("UnknownIssuer") {
+            if fault != Some(TlsFault::UnknownIssuer) {
                 break;
             }
         }
-        if reason.contains(UNTRUSTED) {
+        let is_untrusted =
+            matches!(fault, Some(TlsFault::UnknownIssuer | TlsFault::InvalidCertificate));
+        if is_untrusted {
             reason += "; name its CA in registries.yaml or hosts.toml, and a name that its \
                        certificate has";
-        } else if reason.contains(NOT_TLS) {
+        } else if fault == Some(TlsFault::NotTls) {
             reason += &format!(
                 "; name its http:// address in registries.yaml or hosts.toml, or give \
                  --insecure-registry {host}"
@@ -325,7 +330,13 @@ impl<'a> Registry<'a> {
         }
         // The first connection tells whether there is a registry at all.
         let retry = if self.session().has_answered { Retry::After(None) } else { Retry::Never };
-        Err(Failure { error: Error::Unreachable { registry: host.to_owned(), reason }, retry })
+        let registry = host.to_owned();
+        let error = if is_untrusted {
+            Error::Untrusted { registry, reason }
+        } else {
+            Error::Unreachable { registry, reason }
+        };
+        Err(Failure { error, retry })
     }
 
     /// The next part of a body, or `None` at its end.
