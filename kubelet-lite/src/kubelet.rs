@@ -16,16 +16,17 @@ use std::time::Duration;
 use base::order::CollectOrdered;
 use base::spare::Spare;
 use client::EventRecorder;
+use client::cache::{Config, Event};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use objects::Identity;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use crate::api_watch::{ApiWatch, Interrupted};
 use crate::config::{ClusterDns, KubeletConfig};
 use crate::device;
 use crate::layout::Layout;
@@ -275,8 +276,7 @@ impl Pods {
     async fn run(mut self) {
         let api: Api<Pod> = Api::all(self.shared.client.clone());
         let selector = format!("spec.nodeName={}", self.shared.config.node_name);
-        let stream = watcher(api, crate::rest::watch_of(&selector)).default_backoff();
-        let mut stream = std::pin::pin!(stream);
+        let mut stream = ApiWatch::new(api, Config::fields(&selector));
         let mut events = self.shared.config.runtime.subscribe();
         let first_relist = tokio::time::Instant::now() + RELIST_EVERY;
         let mut relist = tokio::time::interval_at(first_relist, RELIST_EVERY);
@@ -319,13 +319,13 @@ impl Pods {
     /// True at the end of a list, when every pod of the node is known.
     fn apply_event(
         &mut self,
-        event: watcher::Result<watcher::Event<Pod>>,
+        event: Result<Event<Pod>, Interrupted>,
         listed: &mut Vec<Pod>,
     ) -> bool {
         match event {
-            Ok(watcher::Event::Init) => listed.clear(),
-            Ok(watcher::Event::InitApply(pod)) => listed.push(pod),
-            Ok(watcher::Event::InitDone) => {
+            Ok(Event::ListStarted) => listed.clear(),
+            Ok(Event::Listed(pod)) => listed.push(pod),
+            Ok(Event::ListEnded) => {
                 let pods = std::mem::take(listed);
                 let listed: HashSet<String> = pods.iter().map(|pod| pod.uid().to_owned()).collect();
                 self.shared.provider.restore(&self.shared, &pods);
@@ -340,13 +340,14 @@ impl Pods {
                     .send_modify(|all| all.retain(|_, pod| listed.contains(pod.uid())));
                 return true;
             }
-            Ok(watcher::Event::Apply(pod)) => self.upsert(pod),
-            Ok(watcher::Event::Delete(pod)) => {
+            Ok(Event::Changed(pod)) => self.upsert(pod),
+            Ok(Event::Deleted(pod)) => {
                 self.shared.mirrors.send_if_modified(|all| all.remove(&pod.key()).is_some());
                 if let Some(handle) = self.registry.get(pod.uid()) {
                     handle.mark_gone();
                 }
             }
+            Ok(Event::Reached(_)) => {}
             Err(error) => {
                 tracing::warn!(node = self.shared.config.node_name, %error, "watch of pods");
             }

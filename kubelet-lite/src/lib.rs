@@ -1,5 +1,6 @@
 //! The node agent: runs the pods that are bound to its node.
 
+pub mod api_watch;
 pub mod certificate;
 pub mod checkpoint;
 pub mod config;

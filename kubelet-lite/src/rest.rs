@@ -3,24 +3,13 @@
 //! Typed k8s-openapi objects would bring 200 KB of code for three writes.
 
 use std::borrow::Borrow;
-use std::ops::RangeInclusive;
 
 use base::task::BoxFuture;
 use http::{Method, Request};
 use kube::Client;
-use kube::runtime::watcher;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-
-/// Seconds for which a watch lasts. kube allows no more.
-const WATCH_SECONDS: RangeInclusive<u32> = 200..=290;
-
-/// A watch by a field selector, whose length is drawn so that nodes which started together do not all
-/// return together.
-pub fn watch_of(fields: &str) -> watcher::Config {
-    watcher::Config::default().fields(fields).timeout(rand::random_range(WATCH_SECONDS))
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatchKind {

@@ -9,13 +9,14 @@ use certs::node::fingerprint;
 use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
 use client::backoff::{Backoff, Bounds};
+use client::cache::Event;
 use client::light::ConfigMap;
 use futures::StreamExt;
-use kube::runtime::watcher;
 use kube::{Api, Client};
 use tokio::sync::watch;
 
 use super::revocations;
+use crate::api_watch::ApiWatch;
 use crate::rest;
 
 pub const NAMESPACE: &str = "kube-system";
@@ -88,7 +89,7 @@ impl Follower {
             let mut refusals = Backoff::new(FORBIDDEN);
             let mut has_warned = false;
             loop {
-                // A plain read comes first, because the watcher logs each refusal as a warning.
+                // A plain read comes first, because a refusal needs a longer pause than other failures.
                 match tokio::time::timeout(READ_TIMEOUT, api.get_opt(NAME)).await {
                     Ok(Ok(found)) => {
                         refusals.reset();
@@ -124,10 +125,9 @@ impl Follower {
             self.apply(&map)?;
         }
         self.informed.send_replace(true);
-        let selected = rest::watch_of(&format!("metadata.name={NAME}"));
-        let mut events = std::pin::pin!(watcher(api.clone(), selected));
+        let mut events = ApiWatch::named(api.clone(), NAME);
         while let Some(Ok(event)) = events.next().await {
-            if let watcher::Event::InitApply(map) | watcher::Event::Apply(map) = event {
+            if let Event::Listed(map) | Event::Changed(map) = event {
                 self.apply(&map)?;
             }
         }

@@ -6,14 +6,15 @@ use std::time::Duration;
 use base::task::BoxFuture;
 use certs::node::{HOST_KEY, endorser, fingerprint};
 use certs::x509::{AlternativeNames, KeyAlgorithm, PrivateKey, Request, Subject};
+use client::cache::Event;
 use client::light::Node;
 use futures::StreamExt;
-use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use serde::de::IgnoredAny;
 use serde_json::json;
 
 use super::error::Error;
+use crate::api_watch::ApiWatch;
 use crate::rest::{self, PatchKind};
 
 const FILE: &str = "host.key";
@@ -56,11 +57,10 @@ pub fn keep<'a>(
     Box::pin(async move {
         let own = fingerprint(key.public_key_der());
         let api: Api<Node> = Api::all(client.clone());
-        let selected = rest::watch_of(&format!("metadata.name={node}"));
-        let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
+        let mut events = ApiWatch::named(api, node);
         let (mut was_bound, mut has_warned) = (false, false);
         while let Some(event) = events.next().await {
-            let Ok(watcher::Event::InitApply(found) | watcher::Event::Apply(found)) = event else {
+            let Ok(Event::Listed(found) | Event::Changed(found)) = event else {
                 continue;
             };
             match found.metadata.annotations.as_ref().and_then(|all| all.get(HOST_KEY)) {

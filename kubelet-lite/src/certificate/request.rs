@@ -6,10 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::node::{ENDORSEMENT, HAS_FALLBACK, endorse};
 use certs::x509::{Certificate, KeyAlgorithm, PrivateKey, Request};
+use client::cache::Event;
 use futures::StreamExt;
 use k8s_openapi::ClusterResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use objects::view::view;
 use serde::Deserialize;
@@ -18,6 +18,7 @@ use serde_json::json;
 use super::binding::endorse_return;
 use super::error::Error;
 use super::spec::CertificateSpec;
+use crate::api_watch::ApiWatch;
 use crate::rest;
 
 const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
@@ -122,20 +123,20 @@ fn checked(pem: String, key: PrivateKey) -> Result<(String, PrivateKey), Error> 
 
 async fn wait_for_answer(client: &Client, name: &str) -> Result<String, Error> {
     let api: Api<SigningRequest> = Api::all(client.clone());
-    let selected = rest::watch_of(&format!("metadata.name={name}"));
-    let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
+    let mut events = ApiWatch::named(api, name);
     let mut listed = false;
     while let Some(event) = events.next().await {
         match event {
-            Ok(watcher::Event::Init) => listed = false,
-            Ok(watcher::Event::InitApply(created) | watcher::Event::Apply(created)) => {
+            Ok(Event::ListStarted) => listed = false,
+            Ok(Event::Listed(created) | Event::Changed(created)) => {
                 listed = true;
                 if let Some(answer) = outcome(&created, name) {
                     return answer;
                 }
             }
-            Ok(watcher::Event::InitDone) if listed => {}
-            Ok(watcher::Event::InitDone | watcher::Event::Delete(_)) => break,
+            Ok(Event::ListEnded) if listed => {}
+            Ok(Event::ListEnded | Event::Deleted(_)) => break,
+            Ok(Event::Reached(_)) => {}
             Err(error) => tracing::debug!(csr = name, %error, "watch of a request"),
         }
     }

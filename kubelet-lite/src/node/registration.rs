@@ -16,12 +16,12 @@ use std::time::Duration;
 use base::clock::Clock;
 use client::EventRecorder;
 use client::EventType;
+use client::cache::Event;
 use client::light::Node;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{ApiResource, DynamicObject};
-use kube::runtime::watcher;
 use kube::{Api, Client};
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -33,6 +33,7 @@ use super::machine::Machine;
 use super::object::{self, Facts, Transitions};
 use super::observed::Observed;
 use super::stored::Stored;
+use crate::api_watch::{ApiWatch, Interrupted};
 use crate::config::KubeletConfig;
 use crate::pod::time::{NANOS_PER_SECOND, Time, now_nanos};
 use crate::rest::{self, PatchKind};
@@ -104,9 +105,7 @@ impl Registration {
         );
         let nodes: Api<DynamicObject> =
             Api::all_with(self.client.clone(), &ApiResource::erase::<Node>(&()));
-        let name = format!("metadata.name={}", self.config.node_name);
-        let watch = watcher(nodes, rest::watch_of(&name));
-        let mut watch = std::pin::pin!(kube::runtime::WatchStreamExt::default_backoff(watch));
+        let mut watch = ApiWatch::named(nodes, &self.config.node_name);
         let mut renew = tokio::time::interval_at(self.first_renewal(), RENEW_EVERY);
         renew.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         // As upstream, between a half and one and a half periods, so that nodes do not report at once.
@@ -138,10 +137,10 @@ impl Registration {
     }
 
     /// Handles one event of the watch. True if the Node is missing.
-    fn is_gone(&mut self, event: Option<watcher::Result<watcher::Event<DynamicObject>>>) -> bool {
+    fn is_gone(&mut self, event: Option<Result<Event<DynamicObject>, Interrupted>>) -> bool {
         match event {
-            Some(Ok(watcher::Event::Init)) => self.listed = false,
-            Some(Ok(watcher::Event::InitApply(node) | watcher::Event::Apply(node))) => {
+            Some(Ok(Event::ListStarted)) => self.listed = false,
+            Some(Ok(Event::Listed(node) | Event::Changed(node))) => {
                 self.listed = true;
                 self.stored = Stored::of(&node.data);
                 // Another client may have created it again: it is this kubelet's all the same.
@@ -149,14 +148,14 @@ impl Registration {
                 self.own_node
                     .send_replace(Some(ObjectMeta { managed_fields: None, ..node.metadata }));
             }
-            Some(Ok(watcher::Event::InitDone)) => return !self.listed,
-            Some(Ok(watcher::Event::Delete(node))) => {
+            Some(Ok(Event::ListEnded)) => return !self.listed,
+            Some(Ok(Event::Deleted(node))) => {
                 return node.metadata.uid.as_deref() == Some(self.uid.as_str());
             }
             Some(Err(error)) => {
                 tracing::debug!(node = self.config.node_name, %error, "watch of the own node");
             }
-            None => {}
+            Some(Ok(Event::Reached(_))) | None => {}
         }
         false
     }

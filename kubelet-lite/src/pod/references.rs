@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use base::order::CollectOrdered;
+use client::cache::Event;
 use client::light::{ConfigMap, Secret};
 use futures::StreamExt;
-use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -19,6 +19,7 @@ use super::env::{self, Values};
 use super::handle::Handle;
 use super::types::Pod;
 use super::worker::Scope;
+use crate::api_watch::ApiWatch;
 use crate::volume::spec::Volume;
 
 /// Timeout of the first read of an object, as upstream.
@@ -154,16 +155,15 @@ impl ReferenceCache {
         let users = Arc::new(Mutex::new(Vec::new()));
         let cancel = CancellationToken::new();
         let feed = Feed { sender, users: users.clone() };
-        let config = crate::rest::watch_of(&format!("metadata.name={name}"));
         let client = self.client.clone();
         match kind {
             Kind::ConfigMap => {
                 let api: Api<ConfigMap> = Api::namespaced(client, namespace);
-                spawn(feed, watcher(api, config), cancel.clone(), config_map_values);
+                spawn(feed, ApiWatch::named(api, name), cancel.clone(), config_map_values);
             }
             Kind::Secret => {
                 let api: Api<Secret> = Api::namespaced(client, namespace);
-                spawn(feed, watcher(api, config), cancel.clone(), secret_values);
+                spawn(feed, ApiWatch::named(api, name), cancel.clone(), secret_values);
             }
         }
         Reference { state, users, _watch: cancel.drop_guard() }
@@ -201,20 +201,20 @@ impl Feed {
 
 fn spawn<K: Send + 'static>(
     feed: Feed,
-    stream: impl futures::Stream<Item = watcher::Result<watcher::Event<K>>> + Send + 'static,
+    mut stream: ApiWatch<K>,
     cancel: CancellationToken,
     values: fn(K) -> Values,
 ) {
     base::task::spawn(async move {
-        let mut stream = std::pin::pin!(stream.default_backoff());
         let mut listed = None;
         while let Some(Some(event)) = cancel.run_until_cancelled(stream.next()).await {
             match event {
-                Ok(watcher::Event::Init) => listed = None,
-                Ok(watcher::Event::InitApply(object)) => listed = Some(values(object)),
-                Ok(watcher::Event::InitDone) => feed.set(listed.take()),
-                Ok(watcher::Event::Apply(object)) => feed.set(Some(values(object))),
-                Ok(watcher::Event::Delete(_)) => feed.set(None),
+                Ok(Event::ListStarted) => listed = None,
+                Ok(Event::Listed(object)) => listed = Some(values(object)),
+                Ok(Event::ListEnded) => feed.set(listed.take()),
+                Ok(Event::Changed(object)) => feed.set(Some(values(object))),
+                Ok(Event::Deleted(_)) => feed.set(None),
+                Ok(Event::Reached(_)) => {}
                 Err(error) => tracing::debug!(%error, "watch of a pod's reference"),
             }
         }

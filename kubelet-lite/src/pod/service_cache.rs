@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use client::cache::{Config, Event};
 use futures::StreamExt;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use objects::view::view;
 use serde::Deserialize;
@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::services::{Service, ServicePort};
+use crate::api_watch::ApiWatch;
 
 /// Timeout of the first list.
 const FIRST_LIST: Duration = Duration::from_secs(5);
@@ -70,20 +71,19 @@ impl ServiceCache {
 
 async fn feed(client: Client, cancel: CancellationToken, sender: watch::Sender<List>) {
     let api: Api<ApiService> = Api::all(client);
-    let mut stream = std::pin::pin!(watcher(api, watcher::Config::default()).default_backoff());
+    let mut stream = ApiWatch::new(api, Config::default());
     let mut listed = Services::new();
     while let Some(Some(event)) = cancel.run_until_cancelled(stream.next()).await {
         match event {
-            Ok(watcher::Event::Init) => listed.clear(),
-            Ok(watcher::Event::InitApply(service)) => listed.extend([keyed(service)]),
-            Ok(watcher::Event::InitDone) => {
-                _ = sender.send_replace(Some(std::mem::take(&mut listed)))
-            }
-            Ok(watcher::Event::Apply(service)) => {
+            Ok(Event::ListStarted) => listed.clear(),
+            Ok(Event::Listed(service)) => listed.extend([keyed(service)]),
+            Ok(Event::ListEnded) => _ = sender.send_replace(Some(std::mem::take(&mut listed))),
+            Ok(Event::Changed(service)) => {
                 sender.send_modify(|list| list.get_or_insert_default().extend([keyed(service)]))
             }
-            Ok(watcher::Event::Delete(service)) => sender
+            Ok(Event::Deleted(service)) => sender
                 .send_modify(|list| _ = list.get_or_insert_default().remove(&keyed(service).0)),
+            Ok(Event::Reached(_)) => {}
             Err(error) => tracing::debug!(%error, "watch of services"),
         }
     }

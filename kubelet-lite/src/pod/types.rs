@@ -39,7 +39,7 @@ pub struct Pod {
 }
 
 impl<'de> Deserialize<'de> for Pod {
-    /// Works with serde_json alone, and in a watch event only after its `type`, as servers send it.
+    /// Works with serde_json alone.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Self::with_source(Box::<RawValue>::deserialize(deserializer)?.into())
             .map_err(de::Error::custom)
