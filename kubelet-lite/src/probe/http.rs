@@ -6,11 +6,9 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use base::error::chain;
-use bytes::Bytes;
 use certs::{ServerTrust, client_config_trusting};
 use http::header::{ACCEPT, AUTHORIZATION, CONNECTION, HOST, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue};
-use http_body_util::Empty;
 use http_client::{Connector, Get, Proxy, Redirects, Stream, Versions, authority, escape};
 use hyper::body::Incoming;
 use rustls::ClientConfig;
@@ -121,7 +119,7 @@ impl Request {
 
     async fn send_once(&self, get: &Get) -> Result<http::Response<Incoming>, BoxError> {
         let (mut request, connector) =
-            (get.request::<Empty<Bytes>>(), connector(self.dial, Versions::Http1));
+            (get.request::<http_client::Body>(), connector(self.dial, Versions::Http1));
         let path = get.url.path_and_query().map_or("/", |path| path.as_str());
         let server = get.url.authority().map_or("", |authority| authority.as_str());
         let host = request.headers_mut().remove(HOST).map_or_else(|| server.parse(), Ok)?;
