@@ -56,7 +56,10 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
 
 fn can_run_containers() -> bool {
     match rootless::is_root() {
-        true => rootless::attempt(container_runtime::containers::check).is_ok(),
+        true => rootless::attempt(|| {
+            container_runtime::containers::check().map_err(|error| error.to_string())
+        })
+        .is_ok(),
         false => Abilities::expected().is_ok(),
     }
 }

@@ -1,6 +1,6 @@
 //! Namespaces, cgroups and ids, as root or as a user.
 
-use container_runtime::containers::{self, delegation};
+use container_runtime::containers::{self, Unsupported, delegation};
 use container_runtime::detect;
 use run_process::host::rootless::{self, Abilities, NoIds};
 
@@ -37,12 +37,12 @@ pub fn check(is_root: bool) -> Vec<Finding> {
 /// The reason for which this process, which is root at least in its namespace, cannot run containers.
 pub fn of_root() -> Option<Finding> {
     let reason = containers::check().and_then(|()| detect::overlayfs()).err()?;
-    let fix = match () {
-        () if !nix::unistd::geteuid().is_root() => "sudo -i  # and run the command there",
-        () if reason.contains("does not list memory:") => ENABLE_MEMORY,
-        () if is_in_container() => PRIVILEGED,
-        () if reason.contains("overlay") => "sudo modprobe overlay",
-        () => {
+    let fix = match &reason {
+        Unsupported::NotRoot => "sudo -i  # and run the command there",
+        Unsupported::Controllers { missing, .. } if *missing == ["memory"] => ENABLE_MEMORY,
+        _ if is_in_container() => PRIVILEGED,
+        Unsupported::NoOverlay => "sudo modprobe overlay",
+        _ => {
             "findmnt /sys/fs/cgroup  # has to be writable, with the controllers cpu, memory and pids"
         }
     };

@@ -96,10 +96,11 @@ fn choose(
 ) -> anyhow::Result<detect::Choice> {
     let namespaces = || match rootless::refusal() {
         Some(reason) => Err(format!("rootless: {reason}")),
-        None => containers::check(),
+        None => containers::check().map_err(|error| error.to_string()),
     };
     let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
-    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &detect::overlayfs)];
+    let overlayfs = || detect::overlayfs().map_err(|error| error.to_string());
+    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &overlayfs)];
     let choice = detect::choose(requested, &checks)
         .map_err(|error| anyhow::anyhow!("{error}\n{}", checkup::obstacle()))?;
     if requested == RuntimeKind::Auto && choice.kind == RuntimeKind::Hollow {

@@ -10,10 +10,11 @@ use certs::cluster::AuthorityKind;
 use certs::node::fingerprint;
 use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
+use client::cache::Event;
 use client::light::ConfigMap;
 use controller_manager::Authority;
 use futures::StreamExt;
-use kube::runtime::watcher;
+use kubelet_lite::api_watch::ApiWatch;
 use kubelet_lite::certificate::authority::{NAME, NAMESPACE, Published, REVOCATIONS, SIGNER};
 use kubelet_lite::certificate::revocations;
 use kubelet_lite::rest::{self, PatchKind};
@@ -65,9 +66,9 @@ impl Notice {
     async fn keep_published(&self, admin: &kube::Client) -> anyhow::Result<()> {
         let api = kube::Api::<ConfigMap>::namespaced(admin.clone(), NAMESPACE);
         let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{NAME}");
-        let mut events = watcher(api, rest::watch_of(&format!("metadata.name={NAME}"))).boxed();
+        let mut events = ApiWatch::named(api, NAME);
         while let Some(Ok(event)) = events.next().await {
-            let (watcher::Event::InitApply(map) | watcher::Event::Apply(map)) = event else {
+            let (Event::Listed(map) | Event::Changed(map)) = event else {
                 continue;
             };
             let changes = self.changes(&Published::from_config_map(&map));
