@@ -20,7 +20,9 @@ pub enum Error {
     /// A part of the expression that is computed once fails. Upstream writes `program instantiation
     /// failed: ` before this.
     Constant(String),
-    /// The evaluation fails.
+    /// An operator, function or macro gets arguments of types that it does not take.
+    NoOverload(String),
+    /// The evaluation fails for another reason.
     Evaluation(String),
     /// The evaluation costs more than it may.
     CostLimit,
@@ -51,7 +53,8 @@ impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         match failure {
             Failure::OverBudget => Error::CostLimit,
-            failure => Error::Evaluation(failure.to_string()),
+            Failure::NoOverload | Failure::Mismatch(_) => Error::NoOverload(failure.to_string()),
+            Failure::Other(_) => Error::Evaluation(failure.to_string()),
         }
     }
 }
@@ -101,7 +104,9 @@ impl fmt::Display for Error {
                     more => write!(f, "\n{more} more errors were truncated"),
                 }
             }
-            Error::Constant(message) | Error::Evaluation(message) => f.write_str(message),
+            Error::Constant(message) | Error::NoOverload(message) | Error::Evaluation(message) => {
+                f.write_str(message)
+            }
             Error::CostLimit => Failure::OverBudget.fmt(f),
         }
     }

@@ -7,6 +7,8 @@ use std::fmt;
 pub enum Failure {
     /// No function takes arguments of these types. Never leaves the call.
     NoOverload,
+    /// No overload is left to try. Has the function with its arguments' types, unless it is an operator.
+    Mismatch(Option<Box<str>>),
     /// The cost reached its limit. Unlike other failures, no operator absorbs it.
     OverBudget,
     Other(Cow<'static, str>),
@@ -21,7 +23,8 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Failure::NoOverload => f.write_str("no such overload"),
+            Failure::NoOverload | Failure::Mismatch(None) => f.write_str("no such overload"),
+            Failure::Mismatch(Some(call)) => write!(f, "no such overload: {call}"),
             Failure::OverBudget => f.write_str("operation cancelled: actual cost limit exceeded"),
             Failure::Other(message) => f.write_str(message),
         }

@@ -36,9 +36,9 @@ pub fn at_index<'a>(operand: &Value<'a>, index: Value<'a>, optional: bool) -> Ou
         Value::List(list) => list.get(position(&index)?.unwrap_or(usize::MAX)),
         Value::Map(map) => match Key::from_value(index.clone()) {
             Some(key) => map.get(&key),
-            None => return Err(Failure::new("no such overload")),
+            None => return Err(Failure::Mismatch(None)),
         },
-        _ => return Err(Failure::new("no such overload")),
+        _ => return Err(Failure::Mismatch(None)),
     };
     match found {
         Some(value) if optional => Ok(Value::present(value?)),

@@ -67,7 +67,7 @@ impl<'a> Evaluation<'a> {
         let item = self.value(item)?;
         self.charge(charge)?;
         let Value::List(List::Built(mut list)) = self.take(place)? else {
-            return Err(Failure::new("no such overload"));
+            return Err(Failure::Mismatch(None));
         };
         Arc::make_mut(&mut list).push(item);
         Value::List(List::Built(list)).bounded()
@@ -81,12 +81,12 @@ impl<'a> Evaluation<'a> {
         let args = self.values(args)?;
         self.charge(2)?;
         let Value::Map(Map::Built(mut map)) = self.take(place)? else {
-            return Err(Failure::new("no such overload"));
+            return Err(Failure::Mismatch(None));
         };
         let entries = Arc::make_mut(&mut map);
         match args.as_slice() {
             [key, value] => {
-                let key = Key::from_value(key.clone()).ok_or(Failure::new("no such overload"))?;
+                let key = Key::from_value(key.clone()).ok_or(Failure::Mismatch(None))?;
                 entries.add(key, value.clone())?;
             }
             [Value::Map(more)] => {
@@ -95,7 +95,7 @@ impl<'a> Evaluation<'a> {
                     entries.add(key, value)?;
                 }
             }
-            _ => return Err(Failure::new("no such overload")),
+            _ => return Err(Failure::Mismatch(None)),
         }
         Value::Map(Map::Built(map)).bounded()
     }

@@ -143,7 +143,7 @@ impl<'a> Evaluation<'a> {
             match self.value(*term) {
                 Ok(Value::Bool(value)) if value == decisive => return Ok(Value::Bool(decisive)),
                 Ok(Value::Bool(_)) => {}
-                Ok(_) => failure = failure.or(Some(Failure::new("no such overload"))),
+                Ok(_) => failure = failure.or(Some(Failure::Mismatch(None))),
                 Err(Failure::OverBudget) => return Err(Failure::OverBudget),
                 Err(other) => failure = failure.or(Some(other)),
             }
@@ -155,7 +155,7 @@ impl<'a> Evaluation<'a> {
         let branch = match self.value(test)? {
             Value::Bool(true) => yes,
             Value::Bool(false) => no,
-            _ => return Err(Failure::new("no such overload")),
+            _ => return Err(Failure::Mismatch(None)),
         };
         // A variable or field that is a result costs one less than elsewhere.
         self.left = self.left.saturating_add(u64::from(branch.attribute));
@@ -187,7 +187,7 @@ impl<'a> Evaluation<'a> {
             Value::Optional(Some(inner)) if value => Ok(inner.as_ref().clone()),
             present @ Value::Optional(Some(_)) => Ok(present),
             Value::Optional(None) => self.value(right),
-            _ => Err(Failure::new("no such overload")),
+            _ => Err(Failure::Mismatch(None)),
         }
     }
 
@@ -261,8 +261,8 @@ fn explained(failure: Failure, function: &str, args: &[Value]) -> Failure {
         return failure;
     }
     if function.contains('_') || function.starts_with('@') {
-        return Failure::new("no such overload");
+        return Failure::Mismatch(None);
     }
     let types: Vec<&str> = args.iter().map(Value::type_name).collect();
-    Failure::new(format!("no such overload: {function}({})", types.join(", ")))
+    Failure::Mismatch(Some(format!("{function}({})", types.join(", ")).into()))
 }

@@ -43,6 +43,7 @@ struct Subject<'a> {
 enum Fault {
     ObjectLimit,
     CallLimit,
+    NoOverload(String),
     Other(String),
 }
 
@@ -170,7 +171,7 @@ impl Evaluation {
         let result = program.map(|program| self.run(program, subject));
         let computed = match &result {
             Some(Ok(value)) => value.as_str().unwrap_or_default().trim(),
-            None | Some(Err(Fault::Other(_))) => "",
+            None | Some(Err(Fault::NoOverload(_) | Fault::Other(_))) => "",
             Some(Err(Fault::ObjectLimit)) => {
                 return Err(out_of_budget("messageExpression evaluation"));
             }
@@ -199,6 +200,7 @@ impl Evaluation {
         result.map_err(|error| match error {
             Error::CostLimit if granted < CALL_LIMIT => Fault::ObjectLimit,
             Error::CostLimit => Fault::CallLimit,
+            Error::NoOverload(fault) => Fault::NoOverload(fault),
             error => Fault::Other(error.to_string()),
         })
     }
@@ -211,7 +213,7 @@ impl Fault {
             Fault::CallLimit => {
                 format!("'{}': {}", Error::CostLimit, over_call_limit("rule", name))
             }
-            Fault::Other(fault) if fault.starts_with("no such overload") => format!(
+            Fault::NoOverload(fault) => format!(
                 "'{fault}': call arguments did not match a supported operator, function or macro \
                  signature for rule: {name}"
             ),
