@@ -10,7 +10,7 @@ use client::light::resource_claim::{Allocation, Claim};
 use super::allocation::allocation;
 use super::inventory::{Inventory, Reach};
 use super::request::Request;
-use super::search::{Pick, Supply};
+use super::search::{Pick, Supply, Unfit};
 use super::usage::Usage;
 use crate::cluster::{Devices, PodInfo};
 
@@ -111,13 +111,13 @@ impl Needs {
         Ok(Self { claims, reaches, requests, inventory, usage })
     }
 
-    fn solve<T>(&self, node: &Node, read: impl FnOnce(&[&Pick<'_>]) -> T) -> Result<T, String> {
+    fn solve<T>(&self, node: &Node, read: impl FnOnce(&[&Pick<'_>]) -> T) -> Result<T, Unfit> {
         if !self.reaches.iter().all(|reach| reach.includes(node)) {
-            return Err("resourceclaim not available on the node".to_owned());
+            return Err(Unfit::Unavailable("resourceclaim not available on the node".to_owned()));
         }
         let supply = Supply { inventory: &self.inventory, usage: &self.usage };
         let candidates = supply.candidates(&self.requests, node)?;
-        Ok(read(&supply.choose(&candidates)?))
+        Ok(read(&supply.choose(&candidates).map_err(Unfit::Unavailable)?))
     }
 
     pub fn has_alternatives(&self) -> bool {
@@ -125,7 +125,7 @@ impl Needs {
     }
 
     /// Higher where earlier alternatives are available; an error if the node does not fit.
-    pub fn score(&self, node: &Node) -> Result<i64, String> {
+    pub fn score(&self, node: &Node) -> Result<i64, Unfit> {
         self.solve(node, |picks| {
             let requests = picks.chunk_by(|one, other| std::ptr::eq(one.request, other.request));
             let alternatives = requests.filter(|picks| picks[0].request.name.contains('/'));
@@ -146,5 +146,6 @@ impl Needs {
             });
             choices.collect()
         })
+        .map_err(Unfit::into_message)
     }
 }

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use super::allocation::is_prepared;
 use super::inventory::Inventory;
 use super::needs::{Choice, Needs, claims_of, other_consumers};
-use super::request::SELECTOR_FAULT;
+use super::search::Unfit;
 use super::write::Writer;
 use crate::cluster::{Cluster, Devices, NodeId, NodeInfo, OnDemand, PodInfo};
 use crate::framework::{
@@ -198,11 +198,11 @@ impl Filter for DynamicResources {
         let Some((needs, node)) = state.get::<Needs>().zip(info.node.as_ref()) else {
             return Ok(());
         };
-        needs.score(node).map(drop).map_err(|reason| {
-            if reason.contains(SELECTOR_FAULT) {
+        needs.score(node).map(drop).map_err(|unfit| {
+            if let Unfit::Selector(reason) = &unfit {
                 self.state().selector_fault = Some(reason.clone());
             }
-            Rejection::final_(reason)
+            Rejection::final_(unfit.into_message())
         })
     }
 }

@@ -9,9 +9,6 @@ use client::{Cache, ObjectKey};
 use super::inventory::Device;
 use super::selector::Selector;
 
-/// Part of the message about a selector that fails on a device.
-pub(super) const SELECTOR_FAULT: &str = "CEL runtime error";
-
 /// An exact request, or one alternative of `firstAvailable`.
 pub(super) struct Request {
     pub claim: Arc<Claim>,
@@ -93,7 +90,7 @@ impl Request {
     pub fn selects(&self, device: &Device) -> Result<bool, String> {
         let failed = |error| {
             let (claim, name) = (ObjectKey::of(&*self.claim), &self.name);
-            format!("claim {claim}, request {name}: {SELECTOR_FAULT}: {error}")
+            format!("claim {claim}, request {name}: CEL runtime error: {error}")
         };
         for selector in &self.selectors {
             if !selector.matches(device).map_err(failed)? {

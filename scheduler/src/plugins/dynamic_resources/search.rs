@@ -18,6 +18,21 @@ const MAX_PER_POD: usize = 256;
 /// Devices tried on one node. The search is exponential, and the scheduler stands still meanwhile.
 const MAX_STEPS: usize = 50_000;
 
+/// The reason why a pod's claims cannot be allocated on a node.
+pub(super) enum Unfit {
+    /// A selector fails on a device, which keeps the pod from all nodes.
+    Selector(String),
+    Unavailable(String),
+}
+
+impl Unfit {
+    pub fn into_message(self) -> String {
+        match self {
+            Self::Selector(message) | Self::Unavailable(message) => message,
+        }
+    }
+}
+
 /// A device for a request.
 pub(super) struct Pick<'a> {
     pub request: &'a Request,
@@ -41,14 +56,14 @@ impl<'a> Supply<'a> {
         &self,
         requests: &'a [Vec<Request>],
         node: &Node,
-    ) -> Result<Candidates<'a>, String> {
+    ) -> Result<Candidates<'a>, Unfit> {
         if requests.iter().flatten().any(|request| request.count.is_none())
             && let Some((_, pool)) =
                 self.inventory.unusable.iter().find(|(reach, _)| reach.includes(node))
         {
-            return Err(format!(
+            return Err(Unfit::Unavailable(format!(
                 "a claim asks for all devices, but resource pool {pool} is incomplete or invalid"
-            ));
+            )));
         }
         let reachable = self.inventory.reachable(node);
         let all = requests.iter().map(|alternatives| {
@@ -63,14 +78,14 @@ impl<'a> Supply<'a> {
         request: &'a Request,
         rank: usize,
         reachable: &[DeviceId],
-    ) -> Result<Vec<Pick<'a>>, String> {
+    ) -> Result<Vec<Pick<'a>>, Unfit> {
         let mut picks = Vec::new();
         for &id in reachable {
             let device = &self.inventory.devices[id];
             let is_free =
                 request.tolerates(device) && (request.is_admin || !self.usage.is_taken(id));
             if (is_free || request.count.is_none())
-                && request.selects(device)?
+                && request.selects(device).map_err(Unfit::Selector)?
                 && let Some(shares) = shares(&request.terms, device)
             {
                 if !is_free {
