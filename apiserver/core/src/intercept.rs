@@ -3,6 +3,7 @@
 //! A server without an [`Interception`] records nothing. With one, each request runs with a record in a
 //! task-local, to which the gate and the registry add. Only faults that Kubernetes can show have a form here.
 
+use std::borrow::Cow;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -140,6 +141,8 @@ pub struct Exchange {
     pub code: u16,
     /// The message of an error.
     pub message: String,
+    /// The reasons in an error's `details.causes`.
+    pub causes: Vec<Cow<'static, str>>,
     pub checks: Vec<Check>,
     /// For the write of a binding, the role that it names, if that exists.
     pub bound_role: Option<serde_json::Value>,
@@ -170,6 +173,7 @@ impl Drop for Recording {
             request: std::mem::take(&mut exchange.request),
             writes: std::mem::take(&mut exchange.writes),
             message: std::mem::take(&mut exchange.message),
+            causes: std::mem::take(&mut exchange.causes),
             checks: std::mem::take(&mut exchange.checks),
             bound_role: exchange.bound_role.take(),
             faults: std::mem::take(&mut exchange.faults),
@@ -195,6 +199,7 @@ pub(crate) async fn observe<B>(
         took: Duration::ZERO,
         code: CLIENT_LEFT,
         message: String::new(),
+        causes: Vec::new(),
         checks: Vec::new(),
         bound_role: None,
         is_denied: false,

@@ -35,7 +35,11 @@ pub fn value_response(code: u16, value: &Value) -> Response<Body> {
 
 /// The response of an error, as upstream.
 pub fn status_response(status: &Status) -> Response<Body> {
-    crate::intercept::note(|exchange| exchange.message.clone_from(&status.message));
+    crate::intercept::note(|exchange| {
+        let causes = status.details.iter().flat_map(|details| &details.causes);
+        exchange.causes = causes.map(|cause| cause.reason.clone()).collect();
+        exchange.message.clone_from(&status.message);
+    });
     let mut response = value_response(status.code, &status.to_json());
     let retry = status.details.as_ref().and_then(|details| details.retry_after_seconds);
     if let Some(seconds) = retry {

@@ -27,6 +27,8 @@ pub(super) struct Observed {
     pub lacked: Option<Action>,
     /// For the write of a binding, the rights in its role, if they are known. Their holder needs no `bind`.
     pub bound: Option<Vec<Action>>,
+    /// True if the request was refused because its namespace is being deleted.
+    pub is_namespace_terminating: bool,
 }
 
 impl From<Exchange> for Observed {
@@ -79,7 +81,18 @@ impl From<Exchange> for Observed {
         if let ("create", [change]) = (request.verb.as_str(), &entry.changes[..]) {
             entry.action.target.name.clone_from(&change.object.name);
         }
-        Self { began: exchange.began, kind: user_kind(request), entry, needed, lacked, bound }
+        Self {
+            began: exchange.began,
+            kind: user_kind(request),
+            entry,
+            needed,
+            lacked,
+            bound,
+            is_namespace_terminating: exchange
+                .causes
+                .iter()
+                .any(|cause| cause == "NamespaceTerminating"),
+        }
     }
 }
 

@@ -70,7 +70,9 @@ impl Record {
             .collect()
     }
 
-    pub fn add(&mut self, Observed { began, kind, mut entry, needed, lacked, bound }: Observed) {
+    pub fn add(&mut self, observed: Observed) {
+        let Observed { began, kind, mut entry, needed, lacked, bound, is_namespace_terminating } =
+            observed;
         entry.at = self.seconds_until(began);
         if !self.users.contains_key(&entry.action.user) {
             if self.users.len() >= MAX_ROWS {
@@ -101,7 +103,7 @@ impl Record {
             if let (Outcome::Failed, Some(code @ (400 | 403 | 405 | 413 | 415 | 422 | 500))) =
                 (entry.outcome, entry.code)
                 && entry.faults.is_empty()
-                && !entry.message.contains("because it is being terminated")
+                && !is_namespace_terminating
                 && let Some((count, message)) = self.refusals.row((entry.action.clone(), code))
             {
                 *count += 1;

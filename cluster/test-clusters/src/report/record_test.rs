@@ -27,6 +27,7 @@ fn exchange(millis: u64, user: &str, verb: &str, resource: &str) -> Exchange {
         took: Duration::ZERO,
         code: 200,
         message: String::new(),
+        causes: Vec::new(),
         checks: Vec::new(),
         bound_role: None,
         faults: Vec::new(),

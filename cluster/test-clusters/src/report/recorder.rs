@@ -80,6 +80,7 @@ impl Recorder {
             needed: Vec::new(),
             lacked: None,
             bound: None,
+            is_namespace_terminating: false,
         });
     }
 
