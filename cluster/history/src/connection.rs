@@ -35,6 +35,9 @@ enum Way {
 pub enum Error {
     #[error("{message}")]
     Refused { code: u16, message: String },
+    /// A 403 about the resource `undos` itself, and not about an object that an undo would write.
+    #[error("{0}")]
+    UndosForbidden(String),
     /// The request may have been carried out.
     #[error("{0:#}")]
     Failed(anyhow::Error),
@@ -42,10 +45,18 @@ pub enum Error {
 
 impl Error {
     pub fn code(&self) -> Option<u16> {
-        if let Self::Refused { code, .. } = self { Some(*code) } else { None }
+        match self {
+            Self::Refused { code, .. } => Some(*code),
+            Self::UndosForbidden(_) => Some(403),
+            Self::Failed(_) => None,
+        }
     }
 
+    /// Classifies a refusal by its message, since kubectl does not print the details of a Status.
     fn refused(code: u16, message: &str) -> Self {
+        if code == 403 && message.contains("\"undos\"") {
+            return Self::UndosForbidden(message.to_owned());
+        }
         let is_unknown = code == 404
             && (message.is_empty() || message.contains("could not find the requested resource"));
         Self::Refused { code, message: if is_unknown { NOT_SERVED } else { message }.to_owned() }

@@ -73,14 +73,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 /// A number names a change in any namespace, so `-n` guards against a wrong one, and chooses the Role that counts.
 fn check_namespace(asked: Result<Plan, Error>, given: Option<&str>) -> Result<Plan, Error> {
     let plan = asked.map_err(|error| match error {
-        Error::Refused { code: 403, message }
-            if given.is_none() && message.contains("\"undos\"") =>
-        {
-            Error::Refused {
-                code: 403,
-                message: format!("{message}; -n names the change's namespace"),
-            }
-        }
+        Error::UndosForbidden(message) if given.is_none() => Error::Refused {
+            code: 403,
+            message: format!("{message}; -n names the change's namespace"),
+        },
         other => other,
     })?;
     let object = plan.change.as_ref().map(|change| &change.object);
