@@ -40,6 +40,11 @@ pub fn recall(options: &mut Settings, data_dir: &Path) -> anyhow::Result<()> {
         }
         kept => kept,
     };
+    check_against_pods(options)
+}
+
+/// Refuses a range of Services that overlaps the pods' range, also if that is the default one.
+pub(crate) fn check_against_pods(options: &Settings) -> anyhow::Result<()> {
     let has_pods = options.runtime != RuntimeKind::None;
     let pods = options
         .parts

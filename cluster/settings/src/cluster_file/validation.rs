@@ -7,7 +7,7 @@ use local::exit::Usage;
 use super::k3s;
 use super::sources::{Resolved, read_sources};
 use super::translation::{first, is_kubeadms, label};
-use crate::cluster::Settings;
+use crate::cluster::{Settings, service_ranges};
 use crate::flags::find;
 use crate::kinds::Kind;
 use crate::server::ServerSettings;
@@ -68,6 +68,7 @@ fn check_with_inputs(record: &Record) -> anyhow::Result<()> {
             return Ok(());
         }
     };
+    service_ranges::check_against_pods(&settings)?;
     settings.parts.scheduler()?;
     settings.preload.require_archives()?;
     settings.preload.manifests.read()?;
