@@ -65,6 +65,10 @@ impl<'a> Key<'a> {
         T::GROUP.contains(self)
     }
 
+    pub(crate) fn opposite(self) -> Option<Key<'static>> {
+        self.declaration()?.opposite.map(|key| key())
+    }
+
     pub(crate) fn effect(self) -> Effect {
         self.declaration().map_or(Effect::WhileGiven, |setting| setting.effect)
     }

@@ -60,7 +60,7 @@ pub struct ServerFlags {
     pub agent_token_file: Option<Input>,
     /// Backend of the pod network between hosts, written to flannel's ConfigMap at each start
     #[arg(long, value_name = "vxlan|host-gw|wireguard-native", value_parser = backend)]
-    #[setting(topic = Network)]
+    #[setting(topic = Network, value_aliases("wireguard"))]
     flannel_backend: Option<&'static str>,
     #[command(flatten)]
     kubeconfig: KubeconfigOutput,

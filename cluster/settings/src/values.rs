@@ -69,7 +69,7 @@ impl Values {
         let normalized = switches::normalize(command, &words);
         let matches = unchecked.try_get_matches_from(normalized.words)?;
         let mut values = Self::of_matches(command, &matches, directory)?;
-        values.off = normalized.off;
+        normalized.off.iter().for_each(|name| values.switch_off(Key::unchecked(name)));
         Ok(values)
     }
 
@@ -139,6 +139,11 @@ impl Values {
         self.off.iter().any(|name| name == key.name())
     }
 
+    /// True if the switch is on because its opposite is off.
+    pub fn is_implied(&self, key: Key) -> bool {
+        self.switched_off().any(|off| off.opposite() == Some(key))
+    }
+
     pub(crate) fn is_decided(&self, key: Key) -> bool {
         self.has(key) || self.is_off(key)
     }
@@ -178,6 +183,9 @@ impl Values {
     pub(crate) fn switch_off(&mut self, key: Key) {
         self.retain(|other| other != key);
         self.off.push(key.to_string());
+        if let Some(opposite) = key.opposite() {
+            self.switch_on(opposite);
+        }
     }
 
     pub fn get(&self, key: Key) -> Option<&str> {

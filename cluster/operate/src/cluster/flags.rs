@@ -147,7 +147,7 @@ impl Cluster {
 
 /// True if the settings say nothing about the cluster itself, or only turn switches off.
 pub(super) fn are_bare(values: &Values) -> bool {
-    values.names().all(|name| name.belongs_to::<LogOptions>())
+    values.names().all(|name| name.belongs_to::<LogOptions>() || values.is_implied(name))
 }
 
 pub(super) fn saved_form(values: &Values) -> anyhow::Result<CommandLine> {

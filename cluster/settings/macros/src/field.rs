@@ -110,6 +110,9 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
     let topic = required("topic")?;
     let pages = setting.take("common").map(|pages| quote!({ use declaration::Page::*; &[#pages] }));
     let pages = pages.unwrap_or(quote!(&[]));
+    let value_aliases = setting.take("value_aliases");
+    let opposite =
+        setting.take("opposite").map_or(quote!(None), |name| quote!(Some(|| crate::key!(#name))));
     let effect = setting.take("effect").unwrap_or(quote!(WhileGiven));
     let is_node_path = setting.take("node_path").unwrap_or(quote!(false));
     let adds_to_file = setting.take("adds_to_file").unwrap_or(quote!(false));
@@ -120,6 +123,8 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
         scope: declaration::Scope::#scope,
         topic: declaration::Topic::#topic,
         common: #pages,
+        value_aliases: &[#value_aliases],
+        opposite: #opposite,
         effect: declaration::Effect::#effect,
         is_node_path: #is_node_path,
         adds_to_file: #adds_to_file,

@@ -41,7 +41,7 @@ pub struct Settings {
     /// Container runtime; `hollow`, or `simulated`, reports pods as running without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     #[arg(value_parser = crate::flags::runtime)]
-    #[setting(scope = EachNode, topic = Runtime, common(Up, Server))]
+    #[setting(scope = EachNode, topic = Runtime, common(Up, Server), value_aliases("simulated"))]
     pub runtime: RuntimeKind,
     /// Name of this host's node [default: that of the first start, or this host's]
     #[arg(long, alias = "hostname-override", value_name = "NAME", value_parser = crate::flags::node_name)]

@@ -22,7 +22,7 @@ pub struct PreloadOptions {
     pub folder: Option<OptionalInput>,
     /// Install the charts of HelmChart objects, as k3s does [default: once a manifest has such an object]
     #[arg(long)]
-    #[setting(topic = Nodes)]
+    #[setting(topic = Nodes, opposite = "no-helm-charts")]
     pub helm_charts: bool,
     /// Leave HelmChart objects alone, also those of manifests
     #[arg(long, conflicts_with = "helm_charts")]

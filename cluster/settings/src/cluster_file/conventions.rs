@@ -64,9 +64,9 @@ impl Resolved {
             && let Some(cluster) = former
             && Roster::read(&cluster.data_dir)?.isolated.is_some()
         {
-            eprintln!(
-                "warning: --isolated=false has no effect: the first start isolated the nodes"
-            );
+            let fault = "--isolated=false: the first start isolated this cluster's nodes for good; leave it out, \
+                         or create another cluster with --cluster NAME";
+            anyhow::bail!(Usage(fault.to_owned()));
         }
         let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let prefix = match former {

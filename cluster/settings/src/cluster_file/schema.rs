@@ -107,7 +107,9 @@ fn item(flag: &Arg) -> Value {
 /// The words that a flag takes, if its parser or its help lists them.
 fn choices(flag: &Arg) -> Vec<String> {
     if form(flag).starts_with(char::is_lowercase) {
-        return form(flag).split('|').map(str::to_owned).collect();
+        let declaration = Key::from_flag(flag).declaration();
+        let aliases = declaration.map(|setting| setting.value_aliases).unwrap_or_default();
+        return form(flag).split('|').chain(aliases.iter().copied()).map(str::to_owned).collect();
     }
     flag.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect()
 }

@@ -193,7 +193,10 @@ fn every_switch_is_turned_off_over_a_file_also_in_a_unit_and_over_a_record() -> 
             let mut recorded = read(role, &[key.flag(true)], root);
             assert!(recorded.has(key), "{name}");
             recorded.overlay(resolved.record.values.clone());
-            for values in [resolved.record.values, restarted.record.values, recorded] {
+            for mut values in [resolved.record.values, restarted.record.values, recorded] {
+                if let Some(opposite) = key.opposite() {
+                    assert!(values.take(opposite).is_some(), "{name}");
+                }
                 let expected = json!({"runtime": {"kind": "plain", "items": ["containers"]}});
                 assert_eq!(serde_json::to_value(values)?, expected, "{role:?} {name}");
             }

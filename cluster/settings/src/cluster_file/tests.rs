@@ -380,7 +380,10 @@ fn the_schema_has_every_field_and_setting_with_its_type() {
     assert_eq!(at("flags.history-max-size")["type"], json!(["integer", "string"]));
     assert_eq!(at("flags.tls-san")["type"], json!(["string", "array"]));
     assert_eq!(at("addons.gatewayPorts")["items"]["type"], "integer");
-    assert_eq!(at("runtime")["enum"], json!(["auto", "containers", "cri", "hollow", "none"]));
+    assert_eq!(
+        at("runtime")["enum"],
+        json!(["auto", "containers", "cri", "hollow", "none", "simulated"])
+    );
     assert_has(
         &at("flags.max-pods")["description"].to_string(),
         &["number of pods", "--max-pods N"],
@@ -436,6 +439,7 @@ fn a_file_of_each_dialect_is_validated_for_its_role_without_showing_secrets() {
         (format!("{k3s}token: sesame"), Role::Server, Ok("--token=(withheld)")),
         (format!("{k3s}cluster-cidr: nonsense"), Role::Server, Err("cluster-cidr")),
         (format!("{k3s}cluster-cidr: 10.0.0.0/8"), Role::Server, Err("overlaps")),
+        ("server: https://a:1\ntoken: t".to_owned(), Role::Agent, Ok("coracle agent")),
         (format!("{HEAD}runtime: simulated"), Role::Up, Ok("coracle up --runtime=hollow")),
         (format!("{HEAD}flags: {{vip: 10.0.0.9}}"), Role::Server, Ok("--vip=10.0.0.9")),
         (format!("{HEAD}flags: {{level: api}}"), Role::Test, Ok("coracle run --level=api")),

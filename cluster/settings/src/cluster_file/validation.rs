@@ -17,7 +17,8 @@ use crate::{Record, Role, Values, key, keys};
 /// The role that a file with the text `source` is meant for. Returns `None` for kubeadm's files.
 pub fn intended_role(source: &str, path: &Path) -> Option<Role> {
     if k3s::is_its_file(source, path) {
-        return Some(Role::Server);
+        // `validate` reports a file that cannot be read.
+        return Some(k3s::intended_role(&k3s::Keys::of_file(path, source).unwrap_or_default()));
     }
     let document = first(source).filter(|first| !is_kubeadms(first))?;
     let unknown_flags = |role: &Role| {

@@ -17,6 +17,8 @@
 //! | `common(…)` | each [`Page`] of help that shows it first, and without `--help-all` |
 //! | `effect` | the [`Effect`], if that does not end with the first start that lacks the setting |
 //! | `value_type` | the [`ValueType`] in the schema, if the field's type suggests another |
+//! | `value_aliases(…)` | the words that it takes beside those in its `value_name`, for the schema |
+//! | `opposite` | the switch that `=false` turns on, if leaving this one out does not mean "no" |
 //! | `node_path` | its path lies within an isolated node, so nothing of the machine is mounted for it |
 //! | `adds_to_file` | its flags add to a file's items, instead of replacing them |
 

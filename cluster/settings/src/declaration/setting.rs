@@ -11,6 +11,9 @@ pub struct Declaration {
     pub(crate) help: &'static str,
     pub(crate) value_name: &'static str,
     pub(crate) value_type: ValueType,
+    pub(crate) value_aliases: &'static [&'static str],
+    /// A function, because the compiler needs the finished tables to check a key.
+    pub(crate) opposite: Option<fn() -> crate::Key<'static>>,
     pub(crate) arity: Arity,
     pub(crate) parser: fn() -> ValueParser,
     pub(crate) options: &'static [FlagOption],

@@ -15,7 +15,7 @@ mod translation;
 pub(super) use self::dialect::Dialect;
 pub use self::keys::{Keys, has_only_folder, is_its_file};
 pub use self::table::{augment, is_spelling};
-pub use self::translation::{DATASTORE_FILES, translate};
+pub use self::translation::{DATASTORE_FILES, intended_role, translate};
 
 pub const CONFIG: &str = "/etc/rancher/k3s/config.yaml";
 pub const DATA_DIR: &str = "/var/lib/rancher/k3s";

@@ -4,7 +4,7 @@ use super::keys::Keys;
 use super::table::{self, Rule};
 use super::{backups, defaults};
 use crate::cluster_file::{Flags, Part};
-use crate::flags::name_and_value;
+use crate::flags::{find, name_and_value};
 use crate::node::network::CNI_CONFIGS;
 use crate::{Key, Role, key};
 
@@ -17,6 +17,22 @@ pub const DATASTORE_FILES: [(&str, Key); 3] = [
     ("datastore-certfile", key!("etcd-certfile")),
     ("datastore-keyfile", key!("etcd-keyfile")),
 ];
+
+/// The role that a file is meant for. One that joins a server and has only keys of a node counts as an agent's.
+pub fn intended_role(keys: &Keys) -> Role {
+    let agent = Role::Agent.command();
+    let suits_agent = |key: &str| match table::rule(key) {
+        Some(Rule::Same) => find(&agent, key).is_some(),
+        Some(Rule::As(setting)) => find(&agent, setting.name()).is_some(),
+        Some(Rule::Combined) => OF_AGENTS.contains(&key),
+        Some(Rule::Needless | Rule::Refused(..)) | None => true,
+    };
+    if keys.has("server") && keys.iter().all(|(key, ..)| suits_agent(key)) {
+        Role::Agent
+    } else {
+        Role::Server
+    }
+}
 
 /// Adds the keys, and what a k3s host has without them.
 pub fn translate(keys: &Keys, flags: &mut Flags) {
