@@ -2,7 +2,7 @@
 //! compressed.
 //!
 //! The original compiles the C library, which takes longer than any other crate of the product, for
-//! a disposable copy of the store's state. Frames written here are valid zstd, so that either
+//! sled's index, which holds no large values. Frames written here are valid zstd, so that either
 //! implementation reads what the other wrote. Compression levels mean nothing here.
 
 use std::io::{self, Read, Write};
