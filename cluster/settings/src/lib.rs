@@ -24,6 +24,7 @@ pub mod declaration;
 pub mod documents;
 #[cfg(feature = "node")]
 mod dropped;
+mod encryption;
 pub mod flags;
 pub mod kinds;
 pub mod kubelet;

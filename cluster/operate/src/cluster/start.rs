@@ -94,10 +94,6 @@ impl Cluster {
     /// if they make no difference. The caller has the lock.
     pub(super) fn change(&self, flags: &Values) -> anyhow::Result<bool> {
         let Some(difference) = difference(&self.values(&self.settings()?)?, flags) else {
-            // A switch that is off can contradict the settings without changing them.
-            if flags.switched_off().next().is_some() {
-                self.record_with(flags.clone(), &self.settings()?)?.check()?;
-            }
             return Ok(false);
         };
         let mut settings = self.updated_settings()?;

@@ -89,6 +89,12 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let Sockets { node_address, host, port, apiserver: listener, insecure, etcd, controls } =
             sockets;
+        // The command `up` has told its user already.
+        if options.host.is_server
+            && let Some(warning) = options.record.lasting_encryption(Some(data_dir.path()))
+        {
+            tracing::warn!("{warning}");
+        }
         let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
             access: options.api.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,

@@ -5,7 +5,6 @@ use std::path::Path;
 use super::options::Settings;
 use crate::api::contradiction;
 use crate::declaration::Declared;
-use crate::key;
 use crate::node::preset;
 
 /// Finished pods that are kept; upstream keeps 12,500.
@@ -43,9 +42,6 @@ impl Settings {
             return Err(contradiction("--registry").into());
         }
         self.encrypt_secrets = self.api.access.encryption_provider_config.is_none();
-        if self.encrypt_secrets && self.record.values.is_off(key!("encrypt-secrets")) {
-            return Err(contradiction("--encrypt-secrets=false").into());
-        }
         let encryption =
             if self.encrypt_secrets { "Secrets encrypted" } else { "encryption as configured" };
         let mut on = vec![encryption.to_owned(), self.api.access.harden()?];
@@ -99,14 +95,6 @@ mod tests {
             assert!(plain.contains(lost) && !found.contains(lost), "{flags}: {found}");
         }
         assert_eq!(note("--hardened=false --insecure-port=8080"), Ok(String::new()));
-    }
-
-    #[test]
-    fn encryption_cannot_be_switched_off() {
-        let words = ["up", "--hardened", "--encrypt-secrets=false"].map(str::to_owned);
-        let record = crate::Record::unresolved(&words, Path::new("/")).expect("known flags");
-        let refusal = record.check().expect_err("a contradiction").to_string();
-        assert!(refusal.contains("--encrypt-secrets=false"), "{refusal}");
     }
 
     #[test]

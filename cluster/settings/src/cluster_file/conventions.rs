@@ -64,9 +64,16 @@ impl Resolved {
             && let Some(cluster) = former
             && Roster::read(&cluster.data_dir)?.isolated.is_some()
         {
-            let fault = "--isolated=false: the first start isolated this cluster's nodes for good; leave it out, \
-                         or create another cluster with --cluster NAME";
-            anyhow::bail!(Usage(fault.to_owned()));
+            eprintln!(
+                "warning: --isolated=false has no effect: the first start isolated the nodes"
+            );
+            // The recorded switch has to stay, since settings such as --control-planes need it.
+            self.record.values.retain(|key| key != key!("isolated"));
+        }
+        if let Some(warning) =
+            self.record.lasting_encryption(cluster.map(|cluster| cluster.data_dir.as_path()))
+        {
+            eprintln!("warning: {warning}");
         }
         let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let prefix = match former {

@@ -142,11 +142,6 @@ impl Flags {
         if self.role == Role::Agent && name.starts_with("node-") && value.contains('@') {
             return self.findings.ignore(field);
         }
-        // The flag `--hardened` overrides a file, as all flags do.
-        let is_hardened = self.winners.get(key!("hardened")) == Some("true");
-        if is_hardened && key == key!("encrypt-secrets") && value == "false" {
-            return self.findings.ignore(field);
-        }
         let mut new = Values::default();
         match (flag.get_action().takes_values(), value) {
             (true, _) | (false, "true") => new.add(flag, value, &self.directory),

@@ -13,11 +13,9 @@ use super::authentication::AuthenticationOptions;
 use super::authorization::AuthorizationOptions;
 use super::front_proxy;
 use crate::declaration::Declared;
+use crate::encryption::OWN_ENCRYPTION;
 use crate::kinds::Input;
 use crate::moved::Moved;
-
-/// The file of `up --encrypt-secrets`, in the directory of the PKI.
-const OWN_ENCRYPTION: &str = "encryption.yaml";
 
 /// Paths that need no credentials under `--hardened`: health checks, and the discovery of `kubeadm join`.
 const HARDENED_ANONYMOUS: [&str; 4] =
