@@ -55,7 +55,8 @@ pub struct Services {
 impl Services {
     /// Checks the flags and takes the ports, before anything has started.
     pub async fn bind(all: &Settings, runtime_dir: &Path, tasks: Stage) -> anyhow::Result<Self> {
-        check(all).map_err(|text| Usage(text.to_owned()))?;
+        all.check_services()?;
+        check_privileges(&all.services).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
         let mut legacy = Legacy::find(runtime_dir).await;
         let mut ingress = match options.has_edge() {
@@ -266,26 +267,12 @@ async fn withdraw_from_gateways(
     stop.run_until_cancelled(withdrawing).await;
 }
 
-fn check(all: &Settings) -> Result<(), &'static str> {
-    let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
-    if all.is_simulated() && (ingress || pool.is_some()) {
-        return Err("--ingress and --load-balancer-pool need --runtime containers");
-    }
-    if all.is_simulated() && all.services.gateway {
-        return Err("--gateway needs --runtime containers");
-    }
-    if all.services.load_balancer_on_nodes
-        && (all.is_simulated() || rootless::is_entered() || !rootless::is_root())
-    {
+fn check_privileges(options: &ServiceOptions) -> Result<(), &'static str> {
+    if options.load_balancer_on_nodes && (rootless::is_entered() || !rootless::is_root()) {
         return Err("--load-balancer-on-nodes needs root and real containers");
     }
-    match pool {
-        Some(pool) if all.service_ranges.get().iter().any(|range| pool.overlaps(range)) => {
-            Err("--load-balancer-pool overlaps the range of cluster IPs: choose another")
-        }
-        Some(_) if rootless::is_entered() => {
-            Err("--load-balancer-pool needs root; node ports and --ingress work without")
-        }
-        Some(_) | None => Ok(()),
+    if options.load_balancer_pool.is_some() && rootless::is_entered() {
+        return Err("--load-balancer-pool needs root; node ports and --ingress work without");
     }
+    Ok(())
 }

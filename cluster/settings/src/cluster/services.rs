@@ -2,8 +2,10 @@
 
 use std::num::NonZeroU16;
 
+use local::exit::Usage;
 use proxy::load_balancer;
 
+use super::Settings;
 use crate::declaration::Declared;
 use crate::kinds::Input;
 
@@ -56,5 +58,26 @@ impl ServiceOptions {
     /// True if the node runs the proxy of Ingresses and Gateways.
     pub fn has_edge(&self) -> bool {
         self.ingress || self.gateway
+    }
+}
+
+impl Settings {
+    /// Apart from [`Self::check`], because a start first takes the range of cluster IPs from its data directory.
+    pub fn check_services(&self) -> Result<(), Usage> {
+        let services = &self.services;
+        let pool = services.load_balancer_pool.as_ref();
+        let ranges = self.service_ranges.get();
+        let fault = if self.is_simulated() && (services.ingress || pool.is_some()) {
+            "--ingress and --load-balancer-pool need --runtime containers"
+        } else if self.is_simulated() && services.gateway {
+            "--gateway needs --runtime containers"
+        } else if self.is_simulated() && services.load_balancer_on_nodes {
+            "--load-balancer-on-nodes needs root and real containers"
+        } else if pool.is_some_and(|pool| ranges.iter().any(|range| pool.overlaps(range))) {
+            "--load-balancer-pool overlaps the range of cluster IPs: choose another"
+        } else {
+            return Ok(());
+        };
+        Err(Usage(fault.to_owned()))
     }
 }

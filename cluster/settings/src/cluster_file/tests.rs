@@ -465,3 +465,21 @@ fn a_switch_that_is_off_overrides_the_defaults_of_k3s_and_kind() {
         assert!(!found.contains(switch) && !found.contains("refused"), "{found}");
     }
 }
+
+#[test]
+fn validation_refuses_what_a_start_refuses_and_creates_no_log() {
+    let root = directory();
+    for (flags, expected) in [
+        ("runtime: hollow, ingress: true", "need --runtime containers"),
+        ("runtime: hollow, gateway: true", "needs --runtime containers"),
+        ("audit-policy-file: kubelet.yaml, audit-log-path: log", "cannot start the audit"),
+        ("encryption-provider-config: kubelet.yaml", "cannot use the encryption keys"),
+        ("authentication-config: kubelet.yaml", "--authentication-config"),
+        ("authorization-config: kubelet.yaml", "--authorization-config"),
+    ] {
+        let source = format!("{HEAD}flags: {{{flags}}}");
+        let refusal = super::validate(Role::Up, &source, &root.path().join("f")).expect_err(flags);
+        assert_has(&refusal.0, &[expected]);
+    }
+    assert!(!root.path().join("log").exists());
+}

@@ -66,10 +66,12 @@ fn check_with_inputs(record: &Record) -> anyhow::Result<()> {
             let settings = TestSettings::of(record)?;
             settings.parts.scheduler()?;
             settings.manifests.read()?;
-            return Ok(());
+            return settings.api.access.check_inputs();
         }
     };
     service_ranges::check_against_pods(&settings)?;
+    settings.check_services()?;
+    settings.api.access.check_inputs()?;
     settings.parts.scheduler()?;
     settings.preload.require_archives()?;
     settings.preload.manifests.read()?;

@@ -76,10 +76,16 @@ impl AuditOptions {
             LogFile::open(path, rotation)
                 .with_context(|| format!("--audit-log-path: {}", path.display()))
         });
-        let (log, webhook) = (log.transpose()?, self.audit_webhook_config_file.as_deref());
+        self.with_log(log.transpose()?)
+    }
+
+    /// Reads the policy and the webhook's file.
+    pub(super) fn with_log(&self, log: Option<LogFile>) -> anyhow::Result<Option<Audit>> {
+        let webhook = self.audit_webhook_config_file.as_deref();
         let audit = match &self.audit_policy_file {
             Some(policy) => Audit::open(policy, log, webhook),
-            None => Audit::hardened(log, webhook),
+            None if self.is_hardened => Audit::hardened(log, webhook),
+            None => return Ok(None),
         };
         Ok(Some(audit.context("cannot start the audit")?))
     }

@@ -88,6 +88,18 @@ impl AccessOptions {
         })
     }
 
+    /// Reads the same files as [`Self::open`], but does not create the audit log.
+    pub fn check_inputs(&self) -> anyhow::Result<()> {
+        self.authorization.open()?;
+        self.authentication.open(Anonymous::Everywhere)?;
+        self.audit.with_log(None)?;
+        self.seats()?;
+        if let Some(file) = self.encryption_provider_config.as_deref() {
+            self.encryption(file, "")?;
+        }
+        Ok(())
+    }
+
     /// The same with the authorities of a cluster. Once it has a key for Secrets, it always uses it.
     pub fn open_in(
         &self,
