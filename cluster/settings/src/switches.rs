@@ -9,6 +9,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command, Parser};
 
 use crate::flags::find;
+use crate::kinds::is;
 
 /// The hidden flag that tells a role which switches are off, since its files may turn them on.
 pub(crate) const SWITCHED_OFF: &str = "switched-off";
@@ -23,7 +24,9 @@ pub struct Normalized {
 /// Parses a program's arguments, among which any switch may have a value.
 pub fn parse<T: Parser>(arguments: &[OsString]) -> Result<T, clap::Error> {
     match T::try_parse_from(arguments) {
-        Err(error) if error.kind() == ErrorKind::TooManyValues => {
+        Err(error)
+            if matches!(error.kind(), ErrorKind::TooManyValues | ErrorKind::InvalidValue) =>
+        {
             let mut words = normalize(&T::command(), &arguments[1..]).words;
             words.insert(0, arguments[0].clone());
             T::try_parse_from(words.as_slice())
@@ -44,14 +47,20 @@ pub fn normalize(mut command: &Command, words: &[OsString]) -> Normalized {
         let inherited = |parent| named(parent, name).filter(|flag| flag.is_global_set());
         let flag = named(command, name).or_else(|| parents.iter().copied().find_map(inherited));
         if let Some(switch) = flag.filter(|flag| is_switch(flag)).and_then(Arg::get_long)
-            && matches!(value, None | Some("true" | "false"))
+            && let Some(is_on) = value.map_or(Some(true), parse_bool)
         {
             result.forget(switch);
-            if value == Some("false") {
-                result.switch_off(command, switch);
-            } else {
+            if is_on {
                 result.words.push(format!("--{switch}").into());
+            } else {
+                result.switch_off(command, switch);
             }
+            continue;
+        }
+        if flag.is_some_and(is::<bool>)
+            && let Some(is_on) = value.and_then(parse_bool)
+        {
+            result.words.push(format!("{name}={is_on}").into());
             continue;
         }
         result.words.push(word.clone());
@@ -80,6 +89,15 @@ impl Normalized {
     fn switch_off(&mut self, command: &Command, switch: &str) {
         self.words.extend(find(command, SWITCHED_OFF).map(|_| marker(switch)));
         self.off.push(switch.to_owned());
+    }
+}
+
+/// Takes the spellings of Go's `strconv.ParseBool`.
+fn parse_bool(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+        _ => None,
     }
 }
 
@@ -118,6 +136,8 @@ mod tests {
         let words = |line: &str| line.split(' ').map(OsString::from).collect::<Vec<_>>();
         for (line, expected, off) in [
             ("rm --all=true --yes=false", "rm --all", "yes"),
+            ("rm --all=t --yes=False --name=0", "rm --all --name=0", "yes"),
+            ("rm --all=0 --yes=TRUE", "rm --yes", "all"),
             ("rm -a --all=false", "rm", "all"),
             ("rm --all=false --all", "rm --all", ""),
             ("rm --all=maybe --name=false", "rm --all=maybe --name=false", ""),

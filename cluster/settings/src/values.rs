@@ -10,6 +10,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command};
 use serde::{Deserialize, Serialize};
 
+use crate::declaration::ValueType;
 use crate::flags::{canonical, find};
 use crate::kinds::Kind;
 use crate::switches::{self, SWITCHED_OFF, is_switch};
@@ -139,9 +140,12 @@ impl Values {
         self.off.iter().any(|name| name == key.name())
     }
 
-    /// True if the switch is on because its opposite is off.
-    pub fn is_implied(&self, key: Key) -> bool {
-        self.switched_off().any(|off| off.opposite() == Some(key))
+    /// True if the setting stems from `=false`: it is a boolean with that value, or its opposite is off.
+    pub fn is_negation(&self, key: Key) -> bool {
+        let is_boolean =
+            key.declaration().is_some_and(|setting| setting.value_type == ValueType::Boolean);
+        is_boolean && self.get(key) == Some("false")
+            || self.switched_off().any(|off| off.opposite() == Some(key))
     }
 
     pub(crate) fn is_decided(&self, key: Key) -> bool {
@@ -206,8 +210,30 @@ impl Values {
         self.by_name.insert(name, value);
     }
 
-    /// Each setting of `other` replaces that of its name.
+    /// Removes the opposites of the switches in `above`, and the settings that need a switch which it turns off.
+    pub(crate) fn yield_to(&mut self, above: &Self) {
+        let opposites: Vec<Key> = above.names().filter_map(Key::opposite).collect();
+        let is_withdrawn = |id: &str| {
+            let satisfies =
+                |key: Key| key.declaration().is_some_and(|setting| setting.satisfies(id));
+            above.switched_off().any(satisfies)
+                && !above.names().any(satisfies)
+                && !self.names().any(|key| !above.is_off(key) && satisfies(key))
+        };
+        let overridden = self.names().filter(|key| {
+            opposites.contains(key)
+                || key.opposite().is_some_and(|opposite| above.has(opposite))
+                || key.declaration().is_some_and(|setting| setting.requirements().any(is_withdrawn))
+        });
+        let overridden: Vec<String> = overridden.map(|key| key.to_string()).collect();
+        for name in overridden {
+            self.by_name.remove(&name);
+        }
+    }
+
+    /// Each setting of `other` replaces that of its name, and those that cannot stand beside it.
     pub fn overlay(&mut self, other: Self) {
+        self.yield_to(&other);
         other.switched_off().for_each(|key| self.switch_off(key));
         for (name, value) in other.by_name {
             self.insert(name, value);

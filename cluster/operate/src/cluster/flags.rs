@@ -147,7 +147,7 @@ impl Cluster {
 
 /// True if the settings say nothing about the cluster itself, or only turn switches off.
 pub(super) fn are_bare(values: &Values) -> bool {
-    values.names().all(|name| name.belongs_to::<LogOptions>() || values.is_implied(name))
+    values.names().all(|name| name.belongs_to::<LogOptions>() || values.is_negation(name))
 }
 
 pub(super) fn saved_form(values: &Values) -> anyhow::Result<CommandLine> {
@@ -174,6 +174,21 @@ pub(super) fn difference(old: &Values, new: &Values) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn flags_that_only_turn_something_off_are_bare() -> anyhow::Result<()> {
+        for (line, expected) in [
+            ("--ingress=false --helm-charts=false", true),
+            ("--hardened=false --history=0", true),
+            ("--hardened", false),
+            ("--node-name=false", false),
+        ] {
+            let given =
+                Values::read(&Role::Up.command(), &CommandLine::from(line).0, Path::new("/"))?;
+            assert_eq!(are_bare(&given), expected, "{line}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn a_flag_replaces_all_of_its_name_and_the_change_is_told() -> anyhow::Result<()> {

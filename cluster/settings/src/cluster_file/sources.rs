@@ -96,6 +96,7 @@ impl Resolved {
         let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
         self.warnings.extend(warnings.iter().map(|warning| format!("{origin}{warning}")));
         let above = std::mem::replace(&mut self.record.values, outcome.values);
+        self.record.values.yield_to(&above);
         self.record.values.append(above);
         Ok(())
     }

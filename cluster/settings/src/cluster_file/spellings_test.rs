@@ -204,3 +204,35 @@ fn every_switch_is_turned_off_over_a_file_also_in_a_unit_and_over_a_record() -> 
     }
     Ok(())
 }
+
+#[test]
+fn a_switch_overrides_its_opposite_and_its_dependants_in_a_file_and_a_record() -> anyhow::Result<()>
+{
+    let directory = tempfile::tempdir()?;
+    let root = directory.path();
+    for (flags, given, expected) in [
+        ("helm-charts: false", "--helm-charts=true", "--helm-charts"),
+        ("helm-charts: true", "--no-helm-charts", "--no-helm-charts"),
+        ("ingress: true, ingress-http-port: 81", "--ingress=false", ""),
+        ("gateway: true, gateway-port: 82, ingress-http-port: 81", "--gateway=false", ""),
+        ("registry: true, registry-port: 83", "--registry=false", ""),
+        (
+            "ingress: true, gateway: true, ingress-http-port: 81",
+            "--ingress=false",
+            "--gateway --ingress-http-port=81",
+        ),
+    ] {
+        let file = format!("apiVersion: {}\nkind: Cluster\nflags: {{{flags}}}", super::API_VERSION);
+        std::fs::write(root.join("file"), file)?;
+        let words = ["--config=file".to_owned(), given.to_owned()];
+        let over_file = resolve(Role::Up, read(Role::Up, &words, root), root)?.record.values;
+        let mut recorded =
+            resolve(Role::Up, read(Role::Up, &words[..1], root), root)?.record.values;
+        recorded.overlay(read(Role::Up, &words[1..], root));
+        for mut values in [over_file, recorded] {
+            values.take(crate::key!("runtime"));
+            assert_eq!(values.words().join(" "), expected, "{given} over {flags}");
+        }
+    }
+    Ok(())
+}

@@ -64,6 +64,25 @@ impl FlagOption {
 }
 
 impl Declaration {
+    /// The ids of the flags and groups that this setting needs.
+    pub(crate) fn requirements(&self) -> impl Iterator<Item = &'static str> {
+        let ids = self.options.iter().flat_map(|option| match option {
+            FlagOption::Requires(id) => std::slice::from_ref(id),
+            FlagOption::RequiresAll(ids) => *ids,
+            _ => &[],
+        });
+        ids.copied()
+    }
+
+    /// True if `id` names this setting or one of its groups.
+    pub(crate) fn satisfies(&self, id: &str) -> bool {
+        self.id == id
+            || self
+                .options
+                .iter()
+                .any(|option| matches!(option, FlagOption::Group(group) if *group == id))
+    }
+
     pub(super) fn flag(&self) -> Arg {
         let action = match self.arity {
             Arity::Switch => ArgAction::SetTrue,
