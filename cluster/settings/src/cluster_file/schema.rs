@@ -11,6 +11,9 @@ use crate::kinds::is;
 use crate::role::Role;
 use crate::{Key, keys};
 
+/// An integer in quotes, which a start takes too.
+const DIGITS: &str = "^[+-]?[0-9]+$";
+
 pub fn schema() -> Value {
     let mut schema = section(FIELDS, &Role::Server.command());
     schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
@@ -93,12 +96,12 @@ fn item(flag: &Arg) -> Value {
         ValueType::Boolean => json!({"type": "boolean"}),
         ValueType::Integer if is::<u16>(flag) || is::<NonZeroU16>(flag) => {
             let minimum = u16::from(is::<NonZeroU16>(flag));
-            json!({"type": "integer", "minimum": minimum, "maximum": u16::MAX})
+            json!({"type": ["integer", "string"], "pattern": DIGITS, "minimum": minimum, "maximum": u16::MAX})
         }
-        ValueType::Integer => json!({"type": "integer"}),
+        ValueType::Integer => json!({"type": ["integer", "string"], "pattern": DIGITS}),
         ValueType::IntegerOrText => json!({"type": ["integer", "string"]}),
         ValueType::Text => match choices(flag) {
-            words if words.is_empty() => json!({"type": "string"}),
+            words if words.is_empty() => json!({"type": ["string", "integer"]}),
             words => json!({"type": "string", "enum": words}),
         },
     }

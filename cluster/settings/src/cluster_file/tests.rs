@@ -366,20 +366,21 @@ fn the_schema_has_every_field_and_setting_with_its_type() {
         assert!(at(path).is_object(), "{path}");
     }
     for (path, expected) in [
-        ("addons.ingress", "boolean"),
-        ("addons.ingressHTTPPort", "integer"),
-        ("networking.podSubnet", "string"),
-        ("ports", "array"),
-        ("flags.max-pods", "integer"),
-        ("flags.memory", "boolean"),
-        ("flags.hardened", "boolean"),
-        ("flags.node-name", "string"),
+        ("addons.ingress", json!("boolean")),
+        ("addons.ingressHTTPPort", json!(["integer", "string"])),
+        ("networking.podSubnet", json!(["string", "integer"])),
+        ("ports", json!("array")),
+        ("flags.max-pods", json!(["integer", "string"])),
+        ("flags.memory", json!("boolean")),
+        ("flags.hardened", json!("boolean")),
+        ("flags.node-name", json!(["string", "integer"])),
     ] {
         assert_eq!(at(path)["type"], expected, "{path}");
     }
     assert_eq!(at("flags.history-max-size")["type"], json!(["integer", "string"]));
-    assert_eq!(at("flags.tls-san")["type"], json!(["string", "array"]));
-    assert_eq!(at("addons.gatewayPorts")["items"]["type"], "integer");
+    assert_eq!(at("flags.tls-san")["type"], json!(["string", "integer", "array"]));
+    assert_eq!(at("addons.gatewayPorts")["items"]["type"], json!(["integer", "string"]));
+    assert_eq!(at("flags.max-pods")["pattern"], "^[+-]?[0-9]+$");
     assert_eq!(
         at("runtime")["enum"],
         json!(["auto", "containers", "cri", "hollow", "none", "simulated"])
