@@ -57,6 +57,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn each_flag_of_a_role_has_a_topic() {
+        let root = crate::cli::description();
+        for command in root.get_subcommands().filter(|command| is_abridged(command.get_name())) {
+            for flag in command.get_arguments() {
+                let place = place(command.get_name(), flag);
+                assert!(!matches!(place, Place::Under(Topic::Other)), "{}", flag.get_id());
+            }
+        }
+    }
+
+    #[test]
     fn the_tables_name_what_exists() {
         let root = crate::cli::description();
         for name in GROUPS.iter().flat_map(|(_, names)| names.split_whitespace()) {

@@ -106,7 +106,7 @@ fn flags(root: &Command, at: &Position<'_>) -> Vec<Section> {
             Place::Under(topic) if is_long || topic == Topic::Logging => topic.heading(),
             Place::Under(_) => flag
                 .get_help_heading()
-                .filter(|own| *own != Topic::Other.heading())
+                .filter(|own| ![Topic::Testing.heading(), Topic::Cluster.heading()].contains(own))
                 .unwrap_or(OPTIONS),
         };
         let is_above = |other: &Arg| other.is_global_set() && other.get_id() == flag.get_id();

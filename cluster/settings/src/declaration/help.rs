@@ -6,6 +6,7 @@ use super::{Declaration, Declared};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     Cluster,
+    Testing,
     Kubeconfig,
     Nodes,
     Runtime,
@@ -24,8 +25,9 @@ pub enum Topic {
 }
 
 impl Topic {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Cluster,
+        Self::Testing,
         Self::Kubeconfig,
         Self::Nodes,
         Self::Runtime,
@@ -46,6 +48,7 @@ impl Topic {
     pub fn heading(self) -> &'static str {
         match self {
             Self::Cluster => "Cluster",
+            Self::Testing => "Controller and tests",
             Self::Kubeconfig => "kubectl's context",
             Self::Nodes => "Nodes and pods",
             Self::Runtime => "Container runtime",

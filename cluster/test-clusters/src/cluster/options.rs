@@ -19,11 +19,11 @@ pub struct TestClusterOptions {
     pub from: Option<PathBuf>,
     /// Name of the backup in the repository of --from [default: the latest]
     #[arg(long, value_name = "NAME", requires = "from")]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Cluster.heading())]
     pub from_backup: Option<String>,
     /// Private keys of age that decrypt the backup of --from
     #[arg(long, value_name = "FILE", requires = "from")]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Cluster.heading())]
     pub identity: Option<PathBuf>,
     /// Start the cluster's clock at this distance from real time, such as -24h
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = crate::clock::parse_start)]

@@ -37,17 +37,17 @@ pub struct RunArguments {
     controller: Option<String>,
     /// Longest wait for the controller to be ready before the command starts; 0s does not wait
     #[arg(long, value_name = "DURATION", default_value = "1m", requires = "controller", value_parser = base::duration::parse)]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Testing.heading())]
     controller_wait: Duration,
     /// Port of 127.0.0.1 on which the controller serves the webhooks of the manifests
     #[arg(long, value_name = "PORT", default_value_t = 9443, requires = "controller")]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Testing.heading())]
     webhook_port: u16,
     #[command(flatten)]
     suite: SuiteOptions,
     /// Write the smallest role of the controller to this file, once the command has passed with only that role
     #[arg(long, value_name = "FILE", conflicts_with = "from", value_parser = output_file)]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Testing.heading())]
     prove_role: Option<PathBuf>,
     /// Write the cluster's log to this file [default: it is shown only if the cluster fails]
     #[arg(long, value_name = "FILE")]

@@ -28,7 +28,7 @@ const OF_SEARCH: [&str; 8] = [
 pub struct SuiteOptions {
     /// A fault rule, such as '{fault: conflict, resource: secrets}', after those of --rules; may be repeated
     #[arg(long, value_name = "RULE", value_parser = crate::rules::parse)]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Testing.heading())]
     fault: Vec<Value>,
     /// Write a report of the run to a file that ends in .html, .json, .txt, or .yaml for the smallest role
     #[arg(long, value_name = "FILE", value_parser = ReportFile::parse)]
@@ -47,11 +47,11 @@ pub struct SuiteOptions {
     pub(super) run_timeout: Option<Duration>,
     /// Longest wait for a controller to repeat a failed request, before it counts as broken and not as late
     #[arg(long, value_name = "DURATION", default_value = "70s", value_parser = base::duration::parse)]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Testing.heading())]
     pub(super) patience: Duration,
     /// Write a test case for each seed to this file, as the search goes on
     #[arg(long, value_name = "FILE", requires = "search", value_parser = output_file)]
-    #[arg(help_heading = Topic::Other.heading())]
+    #[arg(help_heading = Topic::Testing.heading())]
     pub(super) junit: Option<PathBuf>,
 }
 
