@@ -11,5 +11,9 @@ mod target;
 
 #[path = "../../../network/dns/src/corefile/mod.rs"]
 mod corefile;
+#[path = "../../../network/dns/src/files.rs"]
+mod files;
+#[path = "../../../network/dns/src/sync.rs"]
+mod sync;
 #[path = "../../../network/dns/src/wire/mod.rs"]
 mod wire;
