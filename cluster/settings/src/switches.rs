@@ -5,6 +5,7 @@
 
 use std::ffi::OsString;
 
+use base::text::parse_bool;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command, Parser};
 
@@ -89,15 +90,6 @@ impl Normalized {
     fn switch_off(&mut self, command: &Command, switch: &str) {
         self.words.extend(find(command, SWITCHED_OFF).map(|_| marker(switch)));
         self.off.push(switch.to_owned());
-    }
-}
-
-/// Takes the spellings of Go's `strconv.ParseBool`.
-fn parse_bool(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
-        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
-        _ => None,
     }
 }
 

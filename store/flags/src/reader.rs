@@ -5,8 +5,10 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use base::text::parse_bool;
+
 use crate::flags::{self, Support};
-use crate::sources::{Given, Origin, Raw, boolean};
+use crate::sources::{Given, Origin, Raw};
 use crate::urls::{Url, UrlError, parse_list};
 
 /// Errors in settings.
@@ -53,7 +55,7 @@ impl<'a> Reader<'a> {
     }
 
     pub fn switch(&self, name: &str) -> Result<bool, SettingsError> {
-        self.parse(name, "true or false is expected", boolean)
+        self.parse(name, "true or false is expected", parse_bool)
     }
 
     pub fn number<T: FromStr>(&self, name: &str) -> Result<T, SettingsError> {
@@ -132,7 +134,7 @@ impl<'a> Reader<'a> {
 fn is_default(default: &str, text: &str) -> bool {
     text.is_empty()
         || text == default
-        || (boolean(text).is_some() && boolean(text) == boolean(default))
+        || (parse_bool(text).is_some() && parse_bool(text) == parse_bool(default))
 }
 
 pub fn conflict<T>(reason: impl Into<String>) -> Result<T, SettingsError> {

@@ -382,7 +382,7 @@ impl Gates {
             let Some((name, text)) = gate.split_once('=') else {
                 return refuse("name=true or name=false is expected");
             };
-            let Some(on) = super::sources::boolean(text.trim()) else {
+            let Some(on) = base::text::parse_bool(text.trim()) else {
                 return refuse("true or false is expected");
             };
             match name.trim() {

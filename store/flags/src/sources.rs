@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use base::text::parse_bool;
+
 use crate::config_file::{self, FileError};
 use crate::flags::{self, Flag, Kind, Support};
 
@@ -108,7 +110,7 @@ pub fn arguments(arguments: &[String]) -> Result<Invocation, SourceError> {
             (None, Kind::Value) => rest.next().ok_or(SourceError::NoValue(flag.name))?.clone(),
         };
         if flag.kind == Kind::Switch && flag.support != Support::Retired {
-            let on = boolean(&text);
+            let on = parse_bool(&text);
             let on = on.ok_or_else(|| SourceError::NotBoolean(text.clone(), flag.name))?;
             if flag.name == "version" && on {
                 return Ok(Invocation::Version);
@@ -193,15 +195,6 @@ impl Raw {
     }
 }
 
-/// As Go's `strconv.ParseBool`.
-pub fn boolean(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
-        "0" | "f" | "F" | "FALSE" | "false" | "False" => Some(false),
-        _ => None,
-    }
-}
-
 /// The flag with the least edit distance to a mistyped one, if that is small.
 pub fn nearest(name: &str) -> Option<&'static str> {
     let near = name.len() / 4 + 1;
@@ -256,7 +249,7 @@ mod tests {
         ] {
             let raw = run(list);
             assert_eq!(raw.given["name"].text, "a", "{list:?}");
-            assert_eq!(boolean(&raw.given["force-new-cluster"].text), Some(true), "{list:?}");
+            assert_eq!(parse_bool(&raw.given["force-new-cluster"].text), Some(true), "{list:?}");
         }
         let old = run(&["--experimental-corrupt-check-time", "5s"]);
         let given = &old.given["corrupt-check-time"];

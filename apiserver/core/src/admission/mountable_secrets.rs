@@ -27,7 +27,7 @@ pub fn validate(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), St
 /// The refusal of the pod's first Secret that its account does not list, if the account demands that.
 fn violation(pod: &Value, account: &Value) -> Option<String> {
     let demand = entry(account, "metadata.annotations", ANNOTATION)?;
-    if !matches!(demand, "1" | "t" | "T" | "true" | "True" | "TRUE") {
+    if base::text::parse_bool(demand) != Some(true) {
         return None;
     }
     let is_unlisted = |list, name: &str| {

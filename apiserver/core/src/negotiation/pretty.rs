@@ -10,8 +10,7 @@ use super::encode::is_json;
 /// True if the client asks for indented JSON, by the query's `pretty` or, without it, by what it is.
 pub fn wants_pretty(query: Option<&str>, headers: &HeaderMap) -> bool {
     if let Some(asked) = query.filter(|asked| !asked.is_empty()) {
-        // What Go parses as true.
-        return ["1", "t", "T", "true", "TRUE", "True"].contains(&asked);
+        return base::text::parse_bool(asked) == Some(true);
     }
     let agent = headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     ["curl", "Wget", "Mozilla/5.0"].iter().any(|tool| agent.starts_with(tool))

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base::text::parse_bool;
 use time::Duration;
 
 use super::{Flag, Kind};
@@ -35,7 +36,7 @@ impl Flags {
 
     /// True if a switch is on.
     pub fn is_on(&self, flag: Flag) -> bool {
-        self.text(flag).and_then(switch) == Some(true)
+        self.text(flag).and_then(parse_bool) == Some(true)
     }
 
     pub fn is_given(&self, flag: Flag) -> bool {
@@ -114,7 +115,7 @@ fn check(flag: &Flag, value: &str) -> Result<(), String> {
     let name = flag.name;
     match flag.kind {
         Kind::Text | Kind::List => Ok(()),
-        Kind::Switch if switch(value).is_none() => {
+        Kind::Switch if parse_bool(value).is_none() => {
             Err(format!("-{name}={value}: a switch is true or false"))
         }
         Kind::Number if value.parse::<i64>().is_err() => {
@@ -124,15 +125,6 @@ fn check(flag: &Flag, value: &str) -> Result<(), String> {
             parse_duration(value).map(|_| ()).map_err(|error| format!("-{name}: {error}"))
         }
         Kind::Switch | Kind::Number => Ok(()),
-    }
-}
-
-/// Parses a boolean with Go's spellings.
-fn switch(value: &str) -> Option<bool> {
-    match value {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
-        _ => None,
     }
 }
 

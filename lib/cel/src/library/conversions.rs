@@ -104,10 +104,9 @@ fn same<'a>(args: &[Value<'a>]) -> Outcome<'a> {
 fn to_bool<'a>(args: &[Value<'a>]) -> Outcome<'a> {
     match args {
         [Value::Bool(value)] => Ok(Value::Bool(*value)),
-        [Value::String(text)] => match &**text {
-            "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(Value::Bool(true)),
-            "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(Value::Bool(false)),
-            _ => unreadable("bool"),
+        [Value::String(text)] => match base::text::parse_bool(text) {
+            Some(value) => Ok(Value::Bool(value)),
+            None => unreadable("bool"),
         },
         _ => Err(Failure::NoOverload),
     }

@@ -52,11 +52,6 @@ fn accept_go_values(arg: Arg) -> Arg {
     }
 }
 
-/// As Go's `strconv.ParseBool`.
-fn boolean(text: &str) -> Result<bool, String> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        _ => Err("write true or false".to_owned()),
-    }
+fn boolean(text: &str) -> Result<bool, &'static str> {
+    base::text::parse_bool(text).ok_or("write true or false")
 }
