@@ -1,7 +1,6 @@
 //! Running asynchronous code from synchronous commands.
 
 use std::future::Future;
-use std::pin::{Pin, pin};
 
 use anyhow::Context;
 
@@ -18,19 +17,9 @@ pub(crate) fn block_on_all<T>(
 }
 
 fn run<T>(
-    builder: tokio::runtime::Builder,
+    mut builder: tokio::runtime::Builder,
     future: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
-    let mut result = None;
-    drive(builder, pin!(async { result = Some(future.await) }))?;
-    result.expect("the future has completed")
-}
-
-/// Not generic, so that the runtime's schedulers are compiled once.
-fn drive(
-    mut builder: tokio::runtime::Builder,
-    future: Pin<&mut (dyn Future<Output = ()> + '_)>,
-) -> anyhow::Result<()> {
-    builder.enable_all().build().context("cannot start the runtime")?.block_on(future);
-    Ok(())
+    let runtime = builder.enable_all().build().context("cannot start the runtime")?;
+    base::task::block_on(&runtime, future)
 }

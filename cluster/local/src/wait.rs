@@ -1,6 +1,5 @@
 //! Waiting for other processes and for asynchronous calls.
 
-use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, ensure};
@@ -54,23 +53,11 @@ pub struct Runtime(tokio::runtime::Runtime);
 
 impl Runtime {
     pub fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
-        block_on(&self.0, work)
+        base::task::block_on(&self.0, work)
     }
 }
 
 pub fn runtime() -> anyhow::Result<Runtime> {
     let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
     built.map(Runtime).context("cannot start the async runtime")
-}
-
-/// Runs `work` to its end. Unlike tokio's method, this does not compile both schedulers' loops for each future.
-pub fn block_on<T>(runtime: &tokio::runtime::Runtime, work: impl Future<Output = T>) -> T {
-    let work: Pin<Box<dyn Future<Output = T>>> = Box::pin(work);
-    let mut result = None;
-    block_on_erased(runtime, pin!(async { result = Some(work.await) }));
-    result.expect("the work has run to its end")
-}
-
-fn block_on_erased(runtime: &tokio::runtime::Runtime, work: Pin<&mut dyn Future<Output = ()>>) {
-    runtime.block_on(work);
 }

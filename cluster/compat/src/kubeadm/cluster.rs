@@ -112,7 +112,7 @@ impl Cluster {
                 .method(method)
                 .uri(path)
                 .header("content-type", format!("application/{format}"));
-            match local::wait::block_on(&self.runtime, self.attempt(request.body(body.into())?)) {
+            match base::task::block_on(&self.runtime, self.attempt(request.body(body.into())?)) {
                 Err(error)
                     if matches!(code(&error), None | Some(429 | 500..))
                         && started.elapsed() < self.timeout =>

@@ -44,7 +44,7 @@ impl Streams {
         let kubeconfig = Kubeconfig::read(&path.join(data_dir::KUBECONFIG))?;
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         let runtime = runtime.worker_threads(1).enable_all().build()?;
-        let tls = local::wait::block_on(&runtime, async { kubeconfig.tls() })?.current();
+        let tls = base::task::block_on(&runtime, async { kubeconfig.tls() })?.current();
         Ok(Self {
             runtime,
             connector: Connector::new(Proxy::Never).tls(&tls, Versions::Http1),
@@ -89,7 +89,7 @@ impl Streams {
 
     pub(super) fn wait<T>(&self, limit: Duration, work: impl Future<Output = T>) -> io::Result<T> {
         let late = |_| io::Error::other(format!("no answer in {}", base::duration::format(limit)));
-        local::wait::block_on(&self.runtime, async { timeout(limit, work).await }).map_err(late)
+        base::task::block_on(&self.runtime, async { timeout(limit, work).await }).map_err(late)
     }
 
     pub fn check(&self, volume: &Provisioned) -> anyhow::Result<Content> {

@@ -38,7 +38,7 @@ pub fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Res
 
 fn run_on<T>(builder: Builder, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = start(builder)?;
-    let result = local::wait::block_on(&runtime, work);
+    let result = base::task::block_on(&runtime, work);
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     result
 }
