@@ -192,7 +192,8 @@ impl Session {
         // With a uid, an object that is gone is not made again.
         fields["metadata"]["uid"] = object.uid().into();
         fields["metadata"]["name"] = object.name().into();
-        let (objects, target) = (self.collection(object), target(object, &fields));
+        let objects = self.collection(object);
+        let target = target(object, &fields);
         let fields = typed(object.cached_kind(), fields);
         if let Some(new) = found(objects.apply(&target, manager, &fields).await)? {
             self.written(object.cached_kind(), &new.metadata).await;
@@ -207,7 +208,8 @@ impl Session {
         mut change: Value,
     ) -> Result<bool> {
         change["metadata"]["uid"] = object.uid().into();
-        let (objects, target) = (self.collection(object), target(object, &change));
+        let objects = self.collection(object);
+        let target = target(object, &change);
         let Some(new) = found(objects.patch(&target, &form(change)).await)? else {
             return Ok(false);
         };

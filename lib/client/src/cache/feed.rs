@@ -46,7 +46,7 @@ impl Config {
 
 type ErrorHandler = Box<dyn FnMut(&(dyn std::error::Error + 'static)) -> Option<Duration> + Send>;
 
-/// How a feed renews its watches and deals with failures.
+/// The duration of a feed's watches, and its error handler.
 pub struct Options {
     /// Time after which the server is to end each watch. kube refuses 295 and more.
     pub watch_seconds: Option<u32>,

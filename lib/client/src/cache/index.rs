@@ -107,7 +107,8 @@ impl Index {
 
     /// The stored object, if it is this very version.
     pub fn same(&self, object: &Arc<dyn Object>) -> Option<&Arc<dyn Object>> {
-        let ((namespace, name), meta) = (key(object), object.metadata());
+        let (namespace, name) = key(object);
+        let meta = object.metadata();
         self.get(namespace, name).filter(|known| {
             meta.resource_version.is_some()
                 && known.metadata().resource_version == meta.resource_version

@@ -26,7 +26,8 @@ impl Handler {
     /// A panic would end the feeding task, and leave all readers with a cache that no longer changes.
     fn call(&self, kind: &str, delta: &Delta<dyn Object>) {
         if let Err(payload) = catch_unwind(AssertUnwindSafe(|| (self.callback)(delta))) {
-            let (key, error) = (delta.object().key(), Panic::from(payload));
+            let key = delta.object().key();
+            let error = Panic::from(payload);
             tracing::error!(parent: &self.span, kind, %key, %error, "change not handled");
         }
     }
