@@ -232,6 +232,7 @@ impl Kubelet {
             shared: shared.clone(),
             manifests: manifests.subscribe(),
             registry,
+            undecodable: HashSet::new(),
             workers: JoinSet::new(),
             cancel: cancel.clone(),
         };
@@ -267,9 +268,19 @@ struct Pods {
     manifests: watch::Receiver<Manifests>,
     shared: Arc<Shared>,
     registry: Registry,
+    /// Uids of the pods that did not decode in the last list. They may lack a handle, but are no orphans.
+    undecodable: HashSet<String>,
     /// Each returns its pod's uid.
     workers: JoinSet<String>,
     cancel: CancellationToken,
+}
+
+/// A list of pods that is under way.
+#[derive(Default)]
+struct Listed {
+    pods: Vec<Pod>,
+    /// Uids of the pods that did not decode.
+    undecodable: HashSet<String>,
 }
 
 impl Pods {
@@ -282,7 +293,7 @@ impl Pods {
         let mut relist = tokio::time::interval_at(first_relist, RELIST_EVERY);
         relist.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let cancel = self.cancel.clone();
-        let mut listed = Vec::new();
+        let mut listed = Listed::default();
         let mut synced = false;
         self.sync_static();
         loop {
@@ -317,17 +328,16 @@ impl Pods {
     }
 
     /// True at the end of a list, when every pod of the node is known.
-    fn apply_event(
-        &mut self,
-        event: Result<Event<Pod>, Interrupted>,
-        listed: &mut Vec<Pod>,
-    ) -> bool {
+    fn apply_event(&mut self, event: Result<Event<Pod>, Interrupted>, listed: &mut Listed) -> bool {
         match event {
-            Ok(Event::ListStarted) => listed.clear(),
-            Ok(Event::Listed(pod)) => listed.push(pod),
+            Ok(Event::ListStarted) => *listed = Listed::default(),
+            Ok(Event::Listed(pod)) => listed.pods.push(pod),
+            Ok(Event::ListedUndecodable(pod)) => _ = listed.undecodable.insert(pod.uid),
             Ok(Event::ListEnded) => {
-                let pods = std::mem::take(listed);
-                let listed: HashSet<String> = pods.iter().map(|pod| pod.uid().to_owned()).collect();
+                let Listed { pods, undecodable } = std::mem::take(listed);
+                let mut listed = undecodable.clone();
+                listed.extend(pods.iter().map(|pod| pod.uid().to_owned()));
+                self.undecodable = undecodable;
                 self.shared.provider.restore(&self.shared, &pods);
                 pods.into_iter().for_each(|pod| self.upsert(pod));
                 for (uid, handle) in self.registry.lock().iter() {
@@ -341,18 +351,22 @@ impl Pods {
                 return true;
             }
             Ok(Event::Changed(pod)) => self.upsert(pod),
-            Ok(Event::Deleted(pod)) => {
-                self.shared.mirrors.send_if_modified(|all| all.remove(&pod.key()).is_some());
-                if let Some(handle) = self.registry.get(pod.uid()) {
-                    handle.mark_gone();
-                }
-            }
+            Ok(Event::Deleted(pod)) => self.remove(&pod.key(), pod.uid()),
+            Ok(Event::DeletedUndecodable(pod)) => self.remove(&pod.key.to_string(), &pod.uid),
             Ok(Event::Reached(_)) => {}
             Err(error) => {
                 tracing::warn!(node = self.shared.config.node_name, %error, "watch of pods");
             }
         }
         false
+    }
+
+    fn remove(&mut self, key: &str, uid: &str) {
+        self.undecodable.remove(uid);
+        self.shared.mirrors.send_if_modified(|all| all.remove(key).is_some());
+        if let Some(handle) = self.registry.get(uid) {
+            handle.mark_gone();
+        }
     }
 
     fn upsert(&mut self, mut pod: Pod) {
@@ -415,6 +429,10 @@ impl Pods {
         self.sync_static();
     }
 
+    fn is_orphan(&self, uid: &str) -> bool {
+        self.registry.get(uid).is_none() && !self.undecodable.contains(uid)
+    }
+
     /// Stops pods of the runtime that the API does not bind to this node, and removes directories of
     /// pods that neither knows.
     async fn end_orphans(&mut self) {
@@ -426,7 +444,7 @@ impl Pods {
             }
         };
         for sandbox in sandboxes {
-            if self.registry.get(&sandbox.uid).is_none() {
+            if self.is_orphan(&sandbox.uid) {
                 tracing::info!(
                     pod = format!("{}/{}", sandbox.namespace, sandbox.name),
                     uid = sandbox.uid,
@@ -439,7 +457,7 @@ impl Pods {
         let pods =
             pods.inspect_err(|error| tracing::warn!(%error, "directories of pods not listed"));
         for pod in pods.unwrap_or_default() {
-            if self.registry.get(&pod.uid).is_none() {
+            if self.is_orphan(&pod.uid) {
                 self.start(orphan(&pod.namespace, &pod.name, &pod.uid), true);
             }
         }

@@ -44,6 +44,10 @@ pub async fn follow(
                 }
                 work
             }
+            Event::ListedUndecodable(item) => {
+                listed.insert(shared.graph().key(&item.uid));
+                return;
+            }
             Event::ListEnded => {
                 let mut graph = shared.graph();
                 let missing = graph.missing(&api_version, &name, &std::mem::take(&mut listed));
@@ -52,6 +56,7 @@ pub async fn follow(
             }
             Event::Changed(item) => shared.graph().observe(&api_version, &name, &item),
             Event::Deleted(item) => shared.graph().forget(uid_of(&item)),
+            Event::DeletedUndecodable(item) => shared.graph().forget(&item.uid),
             Event::Reached(_) => return,
         };
         for work in work {

@@ -76,8 +76,12 @@ fn start(api: &Session, kind: &Arc<Kind>) -> Monitor {
 async fn watch(api: Session, kind: Arc<Kind>) {
     let (resource, client) = (kind.group_resource(), api.client.clone());
     let watch = kind.watch(&client, move |event| match event {
-        Event::ListStarted | Event::Listed(_) | Event::Reached(_) => {}
+        Event::ListStarted | Event::Listed(_) | Event::ListedUndecodable(_) | Event::Reached(_) => {
+        }
         Event::ListEnded => api.queue_all(counts(&resource)),
+        Event::DeletedUndecodable(item) => {
+            api.queue_in(&item.key.namespace, counts(&resource));
+        }
         Event::Changed(item) | Event::Deleted(item) => {
             api.queue_in(&item.metadata.namespace.unwrap_or_default(), counts(&resource));
         }

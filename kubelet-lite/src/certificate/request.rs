@@ -134,8 +134,9 @@ async fn wait_for_answer(client: &Client, name: &str) -> Result<String, Error> {
                     return answer;
                 }
             }
+            Ok(Event::ListedUndecodable(_)) => listed = true,
             Ok(Event::ListEnded) if listed => {}
-            Ok(Event::ListEnded | Event::Deleted(_)) => break,
+            Ok(Event::ListEnded | Event::Deleted(_) | Event::DeletedUndecodable(_)) => break,
             Ok(Event::Reached(_)) => {}
             Err(error) => tracing::debug!(csr = name, %error, "watch of a request"),
         }

@@ -148,10 +148,12 @@ impl Registration {
                 self.own_node
                     .send_replace(Some(ObjectMeta { managed_fields: None, ..node.metadata }));
             }
+            Some(Ok(Event::ListedUndecodable(_))) => self.listed = true,
             Some(Ok(Event::ListEnded)) => return !self.listed,
             Some(Ok(Event::Deleted(node))) => {
                 return node.metadata.uid.as_deref() == Some(self.uid.as_str());
             }
+            Some(Ok(Event::DeletedUndecodable(node))) => return node.uid == self.uid,
             Some(Err(error)) => {
                 tracing::debug!(node = self.config.node_name, %error, "watch of the own node");
             }

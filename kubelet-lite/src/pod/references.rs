@@ -207,13 +207,20 @@ fn spawn<K: Send + 'static>(
 ) {
     base::task::spawn(async move {
         let mut listed = None;
+        let mut is_undecodable = false;
         while let Some(Some(event)) = cancel.run_until_cancelled(stream.next()).await {
             match event {
-                Ok(Event::ListStarted) => listed = None,
+                Ok(Event::ListStarted) => {
+                    listed = None;
+                    is_undecodable = false;
+                }
                 Ok(Event::Listed(object)) => listed = Some(values(object)),
+                Ok(Event::ListedUndecodable(_)) => is_undecodable = true,
+                // Taken for missing, an optional object would lose its files in the pods.
+                Ok(Event::ListEnded) if is_undecodable => {}
                 Ok(Event::ListEnded) => feed.set(listed.take()),
                 Ok(Event::Changed(object)) => feed.set(Some(values(object))),
-                Ok(Event::Deleted(_)) => feed.set(None),
+                Ok(Event::Deleted(_) | Event::DeletedUndecodable(_)) => feed.set(None),
                 Ok(Event::Reached(_)) => {}
                 Err(error) => tracing::debug!(%error, "watch of a pod's reference"),
             }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use client::ObjectKey;
 use client::cache::{Config, Event};
 use futures::StreamExt;
 use k8s_openapi::NamespaceResourceScope;
@@ -22,8 +23,7 @@ const FIRST_LIST: Duration = Duration::from_secs(5);
 
 /// `None` until the first list is complete.
 type List = Option<Services>;
-/// By namespace and name.
-type Services = HashMap<(String, String), Service>;
+type Services = HashMap<ObjectKey, Service>;
 
 /// The watch starts with the first call of `list`: hollow nodes never need it.
 pub struct ServiceCache {
@@ -77,12 +77,19 @@ async fn feed(client: Client, cancel: CancellationToken, sender: watch::Sender<L
         match event {
             Ok(Event::ListStarted) => listed.clear(),
             Ok(Event::Listed(service)) => listed.extend([keyed(service)]),
+            Ok(Event::ListedUndecodable(service)) => {
+                let last = sender.borrow().as_ref().and_then(|all| all.get(&service.key).cloned());
+                listed.extend(last.map(|last| (service.key, last)));
+            }
             Ok(Event::ListEnded) => _ = sender.send_replace(Some(std::mem::take(&mut listed))),
             Ok(Event::Changed(service)) => {
                 sender.send_modify(|list| list.get_or_insert_default().extend([keyed(service)]))
             }
             Ok(Event::Deleted(service)) => sender
                 .send_modify(|list| _ = list.get_or_insert_default().remove(&keyed(service).0)),
+            Ok(Event::DeletedUndecodable(service)) => {
+                sender.send_modify(|list| _ = list.get_or_insert_default().remove(&service.key));
+            }
             Ok(Event::Reached(_)) => {}
             Err(error) => tracing::debug!(%error, "watch of services"),
         }
@@ -105,9 +112,9 @@ struct ServiceSpec {
     ports: Vec<ServicePort>,
 }
 
-fn keyed(ApiService { metadata, spec }: ApiService) -> ((String, String), Service) {
+fn keyed(ApiService { metadata, spec }: ApiService) -> (ObjectKey, Service) {
     let (namespace, name) =
         (metadata.namespace.unwrap_or_default(), metadata.name.unwrap_or_default());
     let ServiceSpec { cluster_ip, ports } = spec;
-    ((namespace.clone(), name.clone()), Service { namespace, name, cluster_ip, ports })
+    (ObjectKey::new(&namespace, &name), Service { namespace, name, cluster_ip, ports })
 }

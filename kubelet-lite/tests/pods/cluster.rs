@@ -25,7 +25,7 @@ pub struct Cluster {
     pub runtime: Arc<dyn Runtime>,
     pub connector: Connector,
     files: Files,
-    _server: ApiServer,
+    pub server: ApiServer,
 }
 
 /// The kubelet's directory, which is removed with the mounts of its pods.
@@ -84,7 +84,7 @@ impl Cluster {
         let connector = client::connector(server.router());
         let admin = connector(Identity::new("admin", &["system:masters"]));
         let files = Files(tempfile::tempdir().expect("a directory"));
-        let cluster = Self { admin, runtime, connector, files, _server: server };
+        let cluster = Self { admin, runtime, connector, files, server };
         let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"},
             "automountServiceAccountToken": false});
         cluster.create("/api/v1/namespaces/default/serviceaccounts", &account).await;

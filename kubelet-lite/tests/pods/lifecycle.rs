@@ -1,5 +1,7 @@
 //! Pod lifecycle with hollow containers.
 
+use axum::response::Response;
+use kubelet_lite::runtime::SandboxState;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, condition, pod_path};
@@ -201,4 +203,37 @@ async fn a_kubelet_that_runs_again_has_workers_for_its_pods() {
     cluster.until_phase("new", "Running").await;
     assert!(kubelet.node.pods.find("default", "new").is_some());
     cluster.remove_pod("old").await;
+}
+
+/// Makes the pods with the DNS policy `Default` undecodable in a list. The length of the body stays.
+async fn damage_list(uri: http::Uri, response: Response) -> Response {
+    const POLICY: &str = r#""dnsPolicy":"Default""#;
+    if uri.path() != "/api/v1/pods" || uri.query().unwrap_or_default().contains("watch=true") {
+        return response;
+    }
+    let (parts, body) = response.into_parts();
+    let body = axum::body::to_bytes(body, usize::MAX).await.expect("a list");
+    let list = String::from_utf8_lossy(&body);
+    assert!(list.contains(POLICY), "{list}");
+    Response::from_parts(parts, list.replace(POLICY, r#""dnsPolicy":123456789"#).into())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_undecodable_pod_is_no_orphan_and_holds_up_no_other() {
+    let cluster = Cluster::with(std::sync::Arc::new(Recorder::new())).await;
+    let kubelet = cluster.kubelet().await;
+    cluster.pod("damaged", json!({}), json!({"dnsPolicy": "Default"})).await;
+    cluster.until_phase("damaged", "Running").await;
+    kubelet.stop().await;
+
+    let router = cluster.server.router().layer(axum::middleware::map_response(damage_list));
+    let kubelet = cluster.kubelet_with(|config| config.connector = client::connector(router)).await;
+    // The search for orphans comes before the first event of the watch.
+    cluster.pod("web", json!({}), json!({})).await;
+    cluster.until_phase("web", "Running").await;
+    cluster.remove_pod("web").await;
+    let sandboxes = cluster.runtime.list_pod_sandboxes().await.expect("a list");
+    let damaged = sandboxes.iter().find(|sandbox| sandbox.name == "damaged");
+    assert_eq!(damaged.expect("the pod stays").state, SandboxState::Ready);
+    kubelet.stop().await;
 }

@@ -1,6 +1,9 @@
 //! The feed of a kind's objects: list, watch from there, resume, and list again after a 410.
 //!
 //! The loop is compiled once. All caches share one type of [`Sink`], and differ only in its decoder.
+//!
+//! An object that does not decode is logged and skipped, since another list would only meet it again. It still exists,
+//! so receivers keep its last state until it decodes again or is deleted.
 
 use std::time::Duration;
 
@@ -16,7 +19,7 @@ use serde_json::value::RawValue;
 use tokio::time::Instant;
 
 use crate::backoff::{Backoff, Bounds};
-use crate::{Decode, ResourceType, list};
+use crate::{Decode, ObjectKey, ResourceType, list};
 
 /// Time after which the server ends a watch, unless the options name another. It is kube's default.
 const WATCH_SECONDS: u32 = 290;
@@ -117,12 +120,46 @@ impl From<kube::Error> for FeedError {
 pub enum Event<K> {
     ListStarted,
     Listed(K),
+    /// The list has this object, so the receiver must not take it for deleted.
+    ListedUndecodable(Undecodable),
     /// Objects that this list did not have are gone.
     ListEnded,
     Changed(K),
     Deleted(K),
+    DeletedUndecodable(Undecodable),
     /// All changes up to this resourceVersion have been told.
     Reached(u64),
+}
+
+/// The identity of an object that does not decode.
+pub struct Undecodable {
+    pub key: ObjectKey,
+    pub uid: String,
+}
+
+/// Logs and identifies an object whose decoder gave `error`. Returns that error if the JSON names no object.
+fn identify(
+    resource: &str,
+    json: &str,
+    error: serde_json::Error,
+) -> serde_json::Result<Decoded<Undecodable>> {
+    #[derive(Deserialize)]
+    struct Named {
+        metadata: Metadata,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Metadata {
+        namespace: Option<String>,
+        name: String,
+        uid: Option<String>,
+        resource_version: Option<String>,
+    }
+    let Ok(Named { metadata }) = serde_json::from_str::<Named>(json) else { return Err(error) };
+    let key = ObjectKey::new(&metadata.namespace.unwrap_or_default(), &metadata.name);
+    tracing::warn!(resource, %key, %error, "object does not parse: its changes are ignored until it is corrected or deleted");
+    let object = Undecodable { key, uid: metadata.uid.unwrap_or_default() };
+    Ok(Decoded { object, version: metadata.resource_version })
 }
 
 /// Tells `handle` of all objects and their changes, and keeps none. Never ends: after a panic of
@@ -166,7 +203,8 @@ pub(super) fn follow_decoded<T: 'static>(
     decode: Decoder<T>,
     handle: Handler<T>,
 ) -> BoxFuture<'static, ()> {
-    feed(source, options, Box::new(Parser { decode, handle }))
+    let parser = Parser { resource: source.path.clone(), decode, handle };
+    feed(source, options, Box::new(parser))
 }
 
 fn feed(source: Source, options: Options, mut sink: Box<dyn Sink>) -> BoxFuture<'static, ()> {
@@ -193,16 +231,33 @@ trait Sink: Send {
 }
 
 struct Parser<T> {
+    /// Path of the collection, for the log.
+    resource: String,
     decode: Decoder<T>,
     handle: Handler<T>,
 }
 
 impl<T> Parser<T> {
-    fn report(&mut self, json: &str, event: fn(T) -> Event<T>) -> Result<String, FeedError> {
-        let Decoded { object, version } = (self.decode)(json)?;
-        let version = version.ok_or(FeedError::NoResourceVersion)?;
-        (self.handle)(event(object));
-        Ok(version)
+    /// Passes an object on as `event`, or as `fallback` if it does not decode. Returns its resourceVersion.
+    fn report(
+        &mut self,
+        json: &str,
+        event: fn(T) -> Event<T>,
+        fallback: Option<fn(Undecodable) -> Event<T>>,
+    ) -> serde_json::Result<Option<String>> {
+        match (self.decode)(json) {
+            Ok(Decoded { object, version }) => {
+                (self.handle)(event(object));
+                Ok(version)
+            }
+            Err(error) => {
+                let Decoded { object, version } = identify(&self.resource, json, error)?;
+                if let Some(fallback) = fallback {
+                    (self.handle)(fallback(object));
+                }
+                Ok(version)
+            }
+        }
     }
 }
 
@@ -212,8 +267,7 @@ impl<T> Sink for Parser<T> {
     }
 
     fn add_listed(&mut self, json: &str) -> serde_json::Result<()> {
-        let object = (self.decode)(json)?.object;
-        (self.handle)(Event::Listed(object));
+        self.report(json, Event::Listed, Some(Event::ListedUndecodable))?;
         Ok(())
     }
 
@@ -222,11 +276,12 @@ impl<T> Sink for Parser<T> {
     }
 
     fn change(&mut self, json: &str) -> Result<String, FeedError> {
-        self.report(json, Event::Changed)
+        self.report(json, Event::Changed, None)?.ok_or(FeedError::NoResourceVersion)
     }
 
     fn delete(&mut self, json: &str) -> Result<String, FeedError> {
-        self.report(json, Event::Deleted)
+        self.report(json, Event::Deleted, Some(Event::DeletedUndecodable))?
+            .ok_or(FeedError::NoResourceVersion)
     }
 
     fn reach(&mut self, version: &str) {

@@ -22,7 +22,7 @@ mod object;
 mod terms;
 mod untyped;
 
-pub use feed::{Config, Event, Options, Source, follow, follow_with};
+pub use feed::{Config, Event, Options, Source, Undecodable, follow, follow_with};
 pub use handle::Cache;
 pub use lookup::Indexer;
 pub use object::{Delta, Object};

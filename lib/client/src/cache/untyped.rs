@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
 
-use super::feed::{Decoder, Event, Options, Source, follow_decoded};
+use super::feed::{Decoder, Event, Options, Source, Undecodable, follow_decoded};
 use super::index::{AnyIndexer, Index};
 use super::long_work::LongWork;
 use super::object::{Delta, Object};
@@ -87,11 +87,23 @@ impl AnyCache {
                 let same = self.read(|index| index.same(&object).cloned());
                 listed.push(same.unwrap_or(object));
             }
+            Event::ListedUndecodable(object) => listed.extend(self.last_state(&object)),
             Event::ListEnded => self.replace(std::mem::take(listed)),
             Event::Changed(object) => self.change(|index| index.upsert(object)),
             Event::Deleted(object) => self.change(|index| index.remove(object)),
+            Event::DeletedUndecodable(object) => {
+                if let Some(last) = self.last_state(&object) {
+                    self.change(|index| index.remove(last));
+                }
+            }
             Event::Reached(version) => _ = self.0.position.send_replace(version),
         }
+    }
+
+    /// The object as it was last decoded. An earlier object of the same name does not count.
+    fn last_state(&self, object: &Undecodable) -> Option<Arc<dyn Object>> {
+        self.find(&object.key.namespace, &object.key.name)
+            .filter(|known| known.metadata().uid.as_deref().unwrap_or_default() == object.uid)
     }
 
     pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<dyn Object>> {

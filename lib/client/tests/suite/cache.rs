@@ -243,3 +243,38 @@ async fn indexes_follow_changes_and_lists() {
         assert_eq!(selected("ns", text), [""; 0], "{text}");
     }
 }
+
+fn undecodable(name: &str, version: &str) -> serde_json::Value {
+    let mut pod = pod("ns", name, version);
+    pod["spec"]["priority"] = "high".into();
+    pod
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_goes_on_after_an_undecodable_object() {
+    let world = start(vec![
+        page("5", "", &[undecodable("a", "1"), pod("ns", "b", "2")]),
+        ended_watch(&[event("MODIFIED", undecodable("b", "6"))]),
+        open_watch(&[
+            event("MODIFIED", pod("ns", "a", "7")),
+            event("DELETED", undecodable("b", "8")),
+        ]),
+    ]);
+    world.expect_changes(&["+b", "+a", "-b"]).await;
+    let seen = world.script.seen();
+    assert_eq!(seen.len(), 3, "no second list: {seen:?}");
+    assert!(seen[2].query.contains("resourceVersion=6"), "{}", seen[2].query);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_keeps_the_last_state_of_an_undecodable_object() {
+    let mut successor = undecodable("b", "11");
+    successor["metadata"]["uid"] = "other".into();
+    let world = start(vec![
+        page("5", "", &[pod("ns", "a", "1"), pod("ns", "b", "2")]),
+        status(410, "Expired"),
+        page("20", "", &[undecodable("a", "10"), successor, pod("ns", "c", "12")]),
+    ]);
+    world.expect_changes(&["+a", "+b", "-b", "+c"]).await;
+    assert_eq!(world.names(), ["a", "c"]);
+}
