@@ -30,6 +30,7 @@ use crate::Error;
 use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
+use crate::failure::Failure;
 use crate::maintenance::{Proposals, Reserve};
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;
@@ -83,7 +84,7 @@ pub struct Member {
     pub(crate) changed: AtomicU64,
     /// True while a joined member is being promoted.
     pub(crate) promoting: AtomicBool,
-    failed: watch::Sender<Option<String>>,
+    failed: watch::Sender<Option<Failure>>,
     stop: CancellationToken,
     tasks: TaskTracker,
     pub(crate) log: LogStore,
@@ -202,15 +203,22 @@ impl Embedded {
 
     /// Becomes `Some(reason)` when the member has failed for good (a disk error, say) and must be
     /// restarted.
-    pub fn failed(&self) -> watch::Receiver<Option<String>> {
+    pub fn failed(&self) -> watch::Receiver<Option<Failure>> {
         self.failed.subscribe()
     }
 
-    pub(crate) fn fail(&self, reason: String) -> Error {
+    /// Fails the member with the message of one of Raft's errors.
+    pub(crate) fn fail(&self, message: String) -> Error {
+        self.fail_with(Failure::from_raft(message))
+    }
+
+    /// Publishes the failure unless there is an earlier one, which has caused it.
+    pub(crate) fn fail_with(&self, failure: Failure) -> Error {
+        let reason = failure.to_string();
         self.failed.send_if_modified(|failed| {
             let first = failed.is_none();
             if first {
-                *failed = Some(reason.clone());
+                *failed = Some(failure);
             }
             first
         });

@@ -135,7 +135,10 @@ async fn an_entry_that_cannot_be_applied_fails_the_member() {
     let outcome = store.raft.client_write(unreadable).await;
     assert!(outcome.is_err(), "{outcome:?}");
     let reason = failed.wait_for(Option::is_some).await.expect("the member lives").clone();
-    assert!(reason.is_some_and(|reason| reason.contains("format 255")), "the reason is told");
+    assert!(
+        reason.is_some_and(|reason| reason.to_string().contains("format 255")),
+        "the reason is told"
+    );
     assert!(matches!(store.put(put("a", "")).await, Err(Error::Fatal { .. })));
     store.shutdown().await;
 }

@@ -14,6 +14,7 @@ mod data_dir;
 mod disk;
 mod embedded;
 mod embedded_store;
+mod failure;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod lease;
@@ -48,6 +49,7 @@ pub use data_dir::{entries as directory_entries, lock_exclusively};
 pub use disk::{Disk, DiskFile, OsDisk};
 pub use embedded::{Embedded, Leadership};
 pub use embedded_store::ETCD_VERSION;
+pub use failure::Failure;
 pub use maintenance::KvHash;
 pub use open_error::OpenError;
 pub use remote::Remote;

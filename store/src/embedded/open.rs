@@ -20,6 +20,7 @@ use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
 use crate::disk::Disk;
+use crate::failure::Failure;
 use crate::lease::{self, Lessor};
 use crate::maintenance::{self, Proposals, Reserve};
 use crate::membership::{self, Plan};
@@ -191,7 +192,7 @@ pub(crate) fn new_identity() -> Identity {
 fn open_files(
     path: &Path,
     config: &Config,
-    failed: &watch::Sender<Option<String>>,
+    failed: &watch::Sender<Option<Failure>>,
     choose: impl FnOnce() -> Identity,
 ) -> Result<(LogStore, OnDisk), OpenError> {
     let dir = DataDir::open(&*config.disk, path, config.wal_dir.as_deref(), choose)?;

@@ -11,6 +11,7 @@ use store_proto::peer::question::Question;
 use tokio::sync::watch;
 
 use super::Embedded;
+use crate::failure::Failure;
 use crate::peer::REMOVED;
 use crate::raft::types::{MemberNode, StoredMembership};
 use crate::tracked::spawn_tracked;
@@ -149,7 +150,7 @@ impl Embedded {
                 () = tokio::time::sleep(REMOVED_STAY) => {}
             }
             if let Some(store) = store.upgrade() {
-                drop(store.fail(REMOVED.into()));
+                drop(store.fail_with(Failure::Removed));
                 store.raft.runtime_config().elect(false);
                 store.stop.cancel();
                 store.published.hub.close();
@@ -203,11 +204,7 @@ impl Embedded {
                     Ok(()) => {
                         match store.check_initially(&*store).await {
                             Ok(()) => drop(store.ready.send_replace(true)),
-                            Err(differing) => {
-                                let reason =
-                                    format!("this member differs from members {differing:x?}");
-                                drop(store.fail(reason));
-                            }
+                            Err(differing) => drop(store.fail_with(Failure::Diverged(differing))),
                         }
                         return;
                     }

@@ -43,7 +43,7 @@ async fn failure(store: &Arc<Embedded>) -> String {
     let mut failed = store.failed();
     let failed = failed.wait_for(Option::is_some);
     let failed = tokio::time::timeout(TIMEOUT, failed).await.expect("the member fails");
-    failed.expect("the member is there").clone().unwrap_or_default()
+    failed.expect("the member is there").as_ref().expect("it has failed").to_string()
 }
 
 #[tokio::test(start_paused = true)]

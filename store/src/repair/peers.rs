@@ -14,6 +14,7 @@ use tokio_util::task::TaskTracker;
 
 use super::lost::{self, Reminder};
 use crate::embedded::Embedded;
+use crate::failure::Failure;
 use crate::peer::wire::expect_answer;
 use crate::tracked::spawn_until;
 use crate::values::{Copies, Digest, Source, Wanted, copies_of};
@@ -140,7 +141,8 @@ async fn search(
         let is_stuck = published.awaits_repair.load(Ordering::Relaxed);
         *stuck_since = is_stuck.then(|| was_stuck.unwrap_or_else(Instant::now));
         if stuck_since.is_some_and(|since| since.elapsed() >= SILENCE_TIMEOUT) {
-            drop(store.fail(format!("{reason}, and cannot apply its log; replace it")));
+            let message = format!("{reason}, and cannot apply its log; replace it");
+            drop(store.fail_with(Failure::DamagedValue(message)));
         }
         return Err(io::Error::other(reason));
     }

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
 use super::access::{Answer, Messages};
-use crate::{Embedded, Store};
+use crate::{Embedded, Failure, Store};
 
 pub(super) struct HealthService {
     store: Arc<Embedded>,
@@ -75,7 +75,7 @@ impl Health for HealthService {
 }
 
 /// Waits until the member fails or stops.
-async fn not_serving(mut failed: watch::Receiver<Option<String>>, shutdown: CancellationToken) {
+async fn not_serving(mut failed: watch::Receiver<Option<Failure>>, shutdown: CancellationToken) {
     tokio::select! {
         // An error means that the member is gone.
         _ = failed.wait_for(Option::is_some) => {}

@@ -16,7 +16,6 @@ pub use self::facts::{Facts, LoggedEntry};
 pub(crate) use self::observe::STATE_INTERVAL;
 pub use self::observe::{Applied, observe};
 pub use crate::peer::{CallerIdentity, Network, Peer, PeerHandler, Responses};
-pub use crate::raft::log::UNREADABLE;
 pub use crate::work::in_line::{Pace, begin as work_in_line, delay_background_work};
 use crate::{Config, Embedded, OpenError};
 

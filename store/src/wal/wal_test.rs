@@ -304,7 +304,7 @@ async fn a_failed_sync_is_final() {
     // A later sync could succeed although the failed one lost data, so there is no later one.
     syncs_left.store(100, Ordering::Relaxed);
     assert!(wal.write(vec![entry(1, 3, 10)]).await.is_err());
-    let reason = failed.borrow().clone().expect("the failure is told");
+    let reason = failed.borrow().clone().expect("the failure is told").to_string();
     assert!(reason.contains("the disk is gone"), "{reason}");
     wal.stop().await;
 }
@@ -337,7 +337,7 @@ async fn a_member_whose_disk_fails_says_so_and_stops_writing() {
     let outcome = crate::Store::put(&*store, put()).await;
     assert!(matches!(outcome, Err(crate::Error::Fatal { .. })), "{outcome:?}");
     let reason = failed.wait_for(Option::is_some).await.expect("the member lives").clone();
-    assert!(reason.is_some_and(|reason| reason.contains("the disk is gone")));
+    assert!(reason.is_some_and(|reason| reason.to_string().contains("the disk is gone")));
     let outcome = crate::Store::put(&*store, put()).await;
     assert!(matches!(outcome, Err(crate::Error::Fatal { .. })), "{outcome:?}");
     store.shutdown().await;

@@ -19,6 +19,7 @@ use super::recovery::WalError;
 use super::stall::DiskWatch;
 use super::{reader, segment};
 use crate::disk::Disk;
+use crate::failure::Failure;
 use crate::raft::entries::Log;
 use crate::raft::types::*;
 #[cfg(any(test, feature = "simulation"))]
@@ -46,7 +47,7 @@ pub struct Options {
     /// The file that records how far the log is synced. Not written without syncs.
     pub mark: PathBuf,
     /// Set to the reason when the WAL fails permanently.
-    pub failed: watch::Sender<Option<String>>,
+    pub failed: watch::Sender<Option<Failure>>,
 }
 
 /// Receiver of the notification that a job is durable.
@@ -392,7 +393,7 @@ impl Writer {
             let reason = format!("write-ahead log in {}: {error}", self.dir.display());
             tracing::error!(reason, "the store accepts nothing more");
             self.failure = Some(reason.clone());
-            self.options.failed.send_replace(Some(reason));
+            self.options.failed.send_replace(Some(Failure::Wal(reason)));
         }
         for job in group {
             purges |= job.records.iter().any(|record| matches!(record, Record::Purge(_)));

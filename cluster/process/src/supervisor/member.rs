@@ -6,7 +6,7 @@ use anyhow::anyhow;
 pub async fn store_failure(store: &store::Embedded) -> anyhow::Error {
     let mut failed = store.failed();
     let reason = match failed.wait_for(Option::is_some).await {
-        Ok(reason) => reason.clone().unwrap_or_default(),
+        Ok(failure) => failure.as_ref().map(ToString::to_string).unwrap_or_default(),
         Err(_) => "the store has stopped".to_owned(),
     };
     anyhow!("the store failed and accepts no more writes: {reason}")

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::future::BoxFuture;
-use store::InitialState;
+use store::{Failure, InitialState};
 
 use super::data_faults::DataFaults;
 use super::disk::{self, Down};
@@ -111,11 +111,13 @@ impl Faults {
         for at in 0..targets.members.len() {
             let name = targets.members[at].name.clone();
             match targets.members[at].status() {
-                Status::Ended(reason) => {
+                Status::Ended(failure) => {
+                    let reason =
+                        failure.as_ref().map_or("stopped in order".into(), Failure::to_string);
                     self.note(format!("{name} ended: {reason}"));
                     targets.members[at].kill();
                     targets.invariants.forget(&name);
-                    if reason.contains("removed from the cluster") {
+                    if failure == Some(Failure::Removed) {
                         targets.members[at].removed = true;
                     } else {
                         self.down_for(targets, &name);

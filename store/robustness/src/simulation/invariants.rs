@@ -15,8 +15,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use store::Embedded;
-use store::simulation::{Applied, Facts, UNREADABLE};
+use store::simulation::{Applied, Facts};
+use store::{Embedded, Failure};
 
 use super::member::{Member, Status};
 use super::snapshot_race::Races;
@@ -106,11 +106,12 @@ impl AppliedEntries {
 }
 
 /// The invariant that forbids a member to stop for this reason.
-fn violated_by_stop(reason: &str) -> Option<&'static str> {
-    if reason.contains(UNREADABLE) {
-        return Some("entries-readable");
+fn violated_by_stop(failure: &Failure) -> Option<&'static str> {
+    match failure {
+        Failure::UnreadableEntries(_) => Some("entries-readable"),
+        Failure::DamagedValue(_) => Some("damage-repaired"),
+        Failure::Removed | Failure::Diverged(_) | Failure::Wal(_) | Failure::Raft(_) => None,
     }
-    (reason.contains("value") && reason.contains("damaged")).then_some("damage-repaired")
 }
 
 /// Checks the members after every step.
@@ -149,7 +150,7 @@ impl Invariants {
     /// Returns the first violation.
     pub fn check(&mut self, members: &[Member]) -> Result<(), ViolatedInvariant> {
         for member in members {
-            if let Status::Ended(reason) | Status::Refused(reason) = member.status()
+            if let Status::Ended(Some(reason)) | Status::Refused(reason) = member.status()
                 && let Some(invariant) = violated_by_stop(&reason)
             {
                 let how = format!("{}: {reason}", member.name);
@@ -157,9 +158,9 @@ impl Invariants {
             }
             let Some(store) = member.store() else { continue };
             let facts = store.facts();
-            if let Some(invariant) = violated_by_stop(&facts.unreadable) {
+            if !facts.unreadable.is_empty() {
                 let how = format!("{}: {}", member.name, facts.unreadable);
-                return Err(ViolatedInvariant { invariant, how });
+                return Err(ViolatedInvariant { invariant: "entries-readable", how });
             }
             let before = self.facts.get(&member.name);
             if before == Some(&facts) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::memory::Budget;
 use store::simulation::{Facts, PeerHandler, open};
-use store::{Config, Embedded, InitialMember, InitialState, TokioClock};
+use store::{Config, Embedded, Failure, InitialMember, InitialState, TokioClock};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
@@ -81,9 +81,9 @@ enum Stage {
     Opening,
     Open(Arc<Embedded>),
     /// It failed to start, with this reason.
-    Refused(String),
-    /// It ended by itself, with this reason and number of repaired values.
-    Ended(String, u64),
+    Refused(Failure),
+    /// It ended by a failure or in order, with this number of repaired values.
+    Ended(Option<Failure>, u64),
 }
 
 /// Observable state of a process.
@@ -92,8 +92,9 @@ pub enum Status {
     Down,
     Opening,
     Running,
-    Refused(String),
-    Ended(String),
+    Refused(Failure),
+    /// `None` after an orderly shutdown.
+    Ended(Option<Failure>),
 }
 
 /// State shared by the members of a run.
@@ -198,7 +199,8 @@ impl Member {
             let store = match open(config, Arc::new(peers)).await {
                 Ok(store) => store,
                 Err(error) => {
-                    *lock(&told) = Stage::Refused(error.to_string());
+                    // Raft applies the log during the start, and can fail there as it does later.
+                    *lock(&told) = Stage::Refused(Failure::from_raft(error.to_string()));
                     return;
                 }
             };
@@ -216,10 +218,10 @@ impl Member {
                         }
                         None => return,
                     },
-                    reason = failed.wait_for(Option::is_some) => {
-                        let reason = reason.map(|reason| reason.clone().unwrap_or_default());
+                    failure = failed.wait_for(Option::is_some) => {
+                        let failure = failure.ok().and_then(|failure| failure.clone());
                         let repaired = store.repaired_values();
-                        *lock(&told) = Stage::Ended(reason.unwrap_or_default(), repaired);
+                        *lock(&told) = Stage::Ended(failure, repaired);
                         return;
                     }
                 }
@@ -255,7 +257,7 @@ impl Member {
         let Some(store) = self.store() else { return };
         process.runtime.spawn(async move {
             store.shutdown().await;
-            *lock(&stage) = Stage::Ended("stopped in order".into(), store.repaired_values());
+            *lock(&stage) = Stage::Ended(None, store.repaired_values());
         });
     }
 
