@@ -11,6 +11,7 @@ use base::task::BoxFuture;
 use client::Connector;
 use kube::Client;
 use kube::api::{Patch, PatchParams, Request};
+use kube::core::Status;
 use objects::Identity;
 use objects::fields::{flag, items, text, text_or};
 use serde_json::Value;
@@ -25,8 +26,6 @@ const MIN_PAUSE: Duration = Duration::from_millis(2);
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 /// Time after which the log tells what is awaited.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(5);
-/// Words of refusals that end once a controller or a pod has done its work.
-const PASSING: [&str; 2] = ["failed calling webhook", "error looking up service account"];
 
 #[derive(Debug, thiserror::Error)]
 enum Failure {
@@ -42,9 +41,30 @@ impl From<kube::Error> for Failure {
             kube::Error::Api(status) => status,
             other => return Self::Final(base::error::chain(&other)),
         };
-        let is_passing = matches!(status.code, 409 | 429 | 503 | 504)
-            || PASSING.iter().any(|words| status.message.contains(words));
-        if is_passing { Self::Passing(status.message) } else { Self::Final(status.message) }
+        if is_passing(&status) {
+            Self::Passing(status.message)
+        } else {
+            Self::Final(status.message)
+        }
+    }
+}
+
+/// True for a refusal that ends by itself, or once a controller or a pod has done its work.
+///
+/// Kubernetes has no reason of its own for a webhook that does not answer, or for a missing service account. Only the
+/// beginning of the cause tells them; the rest may quote the object.
+fn is_passing(status: &Status) -> bool {
+    match (status.code, status.reason.as_str()) {
+        (409 | 429 | 503 | 504, _) => true,
+        (500, "InternalError") => {
+            let mut causes = status.details.iter().flat_map(|details| &details.causes);
+            causes.any(|cause| cause.message.starts_with("failed calling webhook "))
+        }
+        (403, "Forbidden") => {
+            let (_, cause) = status.message.split_once(" is forbidden: ").unwrap_or_default();
+            cause.starts_with("error looking up service account ")
+        }
+        _ => false,
     }
 }
 
@@ -184,4 +204,31 @@ fn provides(object: &Value, api_version: &str, kind: &str) -> bool {
             }
             _ => false,
         }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_that_only_quotes_a_passing_one_is_final() {
+        let webhook = "failed calling webhook a: connection refused";
+        let account = "error looking up service account default/a: not found";
+        for (code, reason, message, expected) in [
+            (409, "Conflict", String::new(), true),
+            (500, "InternalError", webhook.to_owned(), true),
+            (500, "InternalError", "range is full".to_owned(), false),
+            (403, "Forbidden", format!("pods a is forbidden: {account}"), true),
+            (403, "Forbidden", format!("pods a is forbidden: a policy says {account}"), false),
+            (422, "Invalid", format!("Invalid value: {webhook}"), false),
+        ] {
+            let details = json!({"causes": [{"message": message}]});
+            let status =
+                json!({"code": code, "reason": reason, "message": message, "details": details});
+            let status: Status = serde_json::from_value(status).expect("a status");
+            assert_eq!(is_passing(&status), expected, "{message}");
+        }
+    }
 }
