@@ -145,7 +145,12 @@ fn run_certs(program: certs_tool::Program, words: Vec<OsString>) -> ExitCode {
 }
 
 fn run_ctl(arguments: ctl::Arguments) -> ExitCode {
-    ctl::run(arguments, &ctl::Host { snapshots: &StoreSnapshots, clusters: &LocalClusters })
+    let host = ctl::Host {
+        snapshots: &StoreSnapshots,
+        clusters: &LocalClusters,
+        no_quorum_code: local::exit::Cause::NoQuorum.exit_code(),
+    };
+    ctl::run(arguments, &host)
 }
 
 /// File name of `argv[0]`.

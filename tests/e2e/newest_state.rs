@@ -41,6 +41,8 @@ fn a_store_is_replaced_only_by_one_that_the_keys_open() {
         .ok(&format!("{KEYS}; keys old; {up} --encryption-provider-config keys; {save}; keys new"));
     shell.refuses("coracle cluster restore dev", "lacks the key");
     shell.ok("kubectl create secret generic later --from-literal a=b; coracle down dev");
+    assert_eq!(shell.ok("coracle backup file || echo $?"), "1");
+    assert_eq!(shell.ok("CORACLE_EXIT_WITH_CAUSE=1 coracle backup file || echo $?"), "10");
     shell.refuses("coracle restore plain --force", "lacks the provider identity");
     shell.ok("coracle restore plain --force --allow-incomplete");
     shell.refuses("coracle restore --undo", "lacks the key");
@@ -72,8 +74,11 @@ fn a_server_without_a_quorum_marks_its_backup_and_a_stopped_one_defers_to_a_quor
         done
         kill ${pids[3]}; wait ${pids[3]}
         coracle backup --data-dir s3 file 2>stopped && exit 1
+        kill -STOP ${pids[2]}
+        CORACLE_EXIT_WITH_CAUSE=1 coracle ctl snapshot save --cluster-dir s1 unconfirmed || echo $? >code
         kill -9 ${pids[2]}
         coracle backup --data-dir s1 file >alone");
+    assert_eq!(shell.ok("cat code"), "11", "the cause on which a backup reads the files");
     assert!(shell.ok("cat stopped").contains("has missed the writes"));
     assert!(shell.ok("cat alone").contains("may be behind"));
     assert!(shell.ok("coracle restore file --data-dir new").contains("may be behind"));

@@ -12,6 +12,7 @@ use anyhow::{Context, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, setsid};
 
+use crate::exit::{CAUSE_VARIABLE, Cause, Failure};
 use crate::files::{self, cannot};
 use crate::{choice, data_dir, systemd, wait};
 
@@ -44,9 +45,23 @@ pub fn coracle(binary: &Path, words: &[&str]) -> Command {
 
 /// Runs a command and returns its output; its messages become the error.
 pub fn output(command: &mut Command) -> anyhow::Result<String> {
+    capture(command, |_| None)
+}
+
+/// As [`output`], for a command of [`own_binary`]. The error keeps the [`Cause`] that it had in the child.
+pub fn output_with_cause(command: &mut Command) -> anyhow::Result<String> {
+    capture(command.env(CAUSE_VARIABLE, "1"), Cause::from_code)
+}
+
+fn capture(command: &mut Command, read_code: fn(i32) -> Option<Cause>) -> anyhow::Result<String> {
     let program = PathBuf::from(command.get_program());
     let output = command.output().with_context(cannot("run", &program))?;
-    check(&program, output.status, &String::from_utf8_lossy(&output.stderr))?;
+    if let Err(error) = check(&program, output.status, &String::from_utf8_lossy(&output.stderr)) {
+        return Err(match output.status.code().and_then(read_code) {
+            Some(cause) => Failure::new(cause, &error.to_string()).into(),
+            None => error,
+        });
+    }
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
@@ -171,4 +186,27 @@ pub fn stop_pods_within(
         }
     }
     check(&program, child.wait()?, &messages.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_code_of_a_child_that_was_asked_tells_the_cause() {
+        let child = |code: &str| {
+            let mut command = Command::new("sh");
+            command.arg("-c").arg(format!("echo 'error: no leader' >&2; exit {code}"));
+            command
+        };
+        for cause in [None, Some(Cause::IncompleteBackup), Some(Cause::NoQuorum)] {
+            let code = cause.map_or(1, |cause| cause as u8).to_string();
+            let if_asked = format!("${{{CAUSE_VARIABLE}:+{code}}}");
+            let error = output_with_cause(&mut child(&if_asked)).expect_err("it fails");
+            assert_eq!(error.to_string(), "no leader");
+            assert_eq!(Cause::from_error(&error), cause);
+            let foreign = output(&mut child(&code)).expect_err("it fails");
+            assert_eq!(Cause::from_error(&foreign), None);
+        }
+    }
 }

@@ -43,6 +43,20 @@ pub fn with_kind(kind: Kind) -> impl Fn(anyhow::Error) -> anyhow::Error {
     move |error| Failure::new(kind, format!("{error:#}")).into()
 }
 
+/// The server has no leader, or has waited for its peers in vain.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct NoQuorum(String);
+
+impl NoQuorum {
+    /// etcd gives other errors the same gRPC code, and may append the likely reason to a time-out.
+    pub fn from_message(message: &str) -> Option<Self> {
+        let errors = [store_contract::Error::NoLeader, store_contract::Error::TimedOut];
+        let is_known = errors.iter().any(|error| message.starts_with(&error.to_string()));
+        is_known.then(|| Self(message.to_owned()))
+    }
+}
+
 /// The command failed and has already printed why.
 #[derive(Debug, thiserror::Error)]
 #[error("failed")]
@@ -126,6 +140,21 @@ mod tests {
             let words = std::iter::once("etcdctl").chain(line.split(' ')).map(Into::into);
             let error = parse(ProgramName::Etcdctl, words.collect()).expect_err(line);
             assert_eq!(parse_exit_code(ProgramName::Etcdctl, &error), code, "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn the_lack_of_a_quorum_gets_a_type_and_keeps_its_message() {
+        for (message, expected) in [
+            ("etcdserver: no leader", true),
+            ("etcdserver: request timed out", true),
+            ("etcdserver: request timed out, possibly due to connection lost", true),
+            ("etcdserver: leader changed", false),
+            ("cannot open /backups/no leader", false),
+        ] {
+            let error = crate::command::refusal(&tonic::Status::unavailable(message));
+            assert_eq!(error.is::<NoQuorum>(), expected, "{message}");
+            assert_eq!(error.to_string(), message);
         }
     }
 

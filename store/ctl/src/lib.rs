@@ -45,6 +45,8 @@ pub const NAMES: [&str; 3] = ["ctl", "etcdctl", "etcdutl"];
 pub struct Host<'a> {
     pub snapshots: &'a dyn SnapshotFiles,
     pub clusters: &'a dyn Clusters,
+    /// The exit code after a request that no quorum has confirmed.
+    pub no_quorum_code: ExitCode,
 }
 
 /// Parses the command line of the program called by one of [`NAMES`].
@@ -88,6 +90,9 @@ pub fn run(arguments: Arguments, host: &Host<'_>) -> ExitCode {
         Err(error) => {
             if !error.is::<failure::AlreadyReported>() {
                 eprintln!("Error: {error:#}");
+            }
+            if error.is::<failure::NoQuorum>() {
+                return host.no_quorum_code;
             }
             failure::exit_code(called, &error).into()
         }

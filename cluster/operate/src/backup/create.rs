@@ -7,6 +7,7 @@ use anyhow::Context;
 use kubelet_lite::volume::transfer::{Archive, Owner};
 use local::command_line::CommandLine;
 use local::data_dir::{self, Entry, IMAGES, InBackup};
+use local::exit::{Cause, Failure};
 use local::janitor::Scratch;
 use local::progress::Progress;
 use local::{files, node_name};
@@ -117,9 +118,10 @@ impl Backup {
                 unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
                 unpacked.open()?.0
             }
-            checked => checked.context(
+            checked => checked.context(Failure::new(
+                Cause::IncompleteBackup,
                 "the backup would not restore, so it is not saved without --allow-incomplete",
-            )?,
+            ))?,
         };
         let text = serde_json::to_vec_pretty(&unpacked.manifest)?;
         files::write(&scratch.path().join(MANIFEST), files::PRIVATE, &text)?;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use local::choice::{CLUSTER_VARIABLE, DATA_DIR_VARIABLE};
+use local::exit::Cause;
 use local::nodes::Roster;
 use local::{data_dir, files, process, wait};
 use store::snapshot::SnapshotFormat;
@@ -83,7 +84,8 @@ pub fn take(
                 Err(error) if accept == Accept::Current => Err(error),
                 // Peers that hang, and those within isolated nodes, show only in the store's answer.
                 Err(error)
-                    if pause.is_none() && is_leaderless(&error) || member::lacks_quorum(path) =>
+                    if pause.is_none() && Cause::from_error(&error) == Some(Cause::NoQuorum)
+                        || member::lacks_quorum(path) =>
                 {
                     save_files(path, file, format, accept).map_err(|_| error)
                 }
@@ -96,12 +98,6 @@ pub fn take(
             None => return saved.context("cannot take a snapshot of the store"),
         }
     }
-}
-
-/// True for etcd's messages about a read that no quorum confirms.
-fn is_leaderless(error: &anyhow::Error) -> bool {
-    let text = error.to_string();
-    text.contains("request timed out") || text.contains("no leader")
 }
 
 /// As [`wait_for_start`], but gives up on a server that waits for its peers, if its own state will do.
@@ -156,7 +152,7 @@ fn save_running(
             SnapshotFormat::Coracle => "--format=coracle",
             SnapshotFormat::Etcd => "--format=etcd",
         };
-        return process::output(
+        return process::output_with_cause(
             save().args(OWN_TIMEOUTS).args([format, "--cluster-dir"]).arg(path),
         )
         .map(drop);

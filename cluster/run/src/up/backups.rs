@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use controller_manager::next_time;
 use local::choice::{CLUSTER_VARIABLE, DATA_DIR_VARIABLE};
+use local::exit::Cause;
 use local::process;
 use run_process::endpoint::Fault;
 use run_process::faults::Reporter;
@@ -14,7 +15,6 @@ use settings::cluster::Settings;
 use settings::of_server::BackupSchedule;
 
 const PART: &str = "backups";
-const INCOMPLETE: &str = "--allow-incomplete";
 const USUAL_KEEP: usize = 5;
 /// The clock is read again after this time, since it may be set.
 const LONGEST_SLEEP: Duration = Duration::from_secs(60);
@@ -62,9 +62,12 @@ impl Backups {
 
     /// A node that is away must not cost the backup of all else. That one is marked, and the fault is reported.
     fn make(&self) -> anyhow::Result<String> {
-        match process::output(&mut self.command()) {
-            Err(error) if self.flags.backup_volumes && error.to_string().contains(INCOMPLETE) => {
-                process::output(self.command().arg(INCOMPLETE))?;
+        match process::output_with_cause(&mut self.command()) {
+            Err(error)
+                if self.flags.backup_volumes
+                    && Cause::from_error(&error) == Some(Cause::IncompleteBackup) =>
+            {
+                process::output(self.command().arg("--allow-incomplete"))?;
                 Err(error.context("an incomplete backup was saved instead"))
             }
             made => made,

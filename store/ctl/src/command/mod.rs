@@ -34,6 +34,7 @@ use crate::Host;
 use crate::arguments::{Arguments, Command, Global, ProgramName};
 use crate::connect::{Session, Target};
 use crate::discover::Finder;
+use crate::failure::NoQuorum;
 use crate::output::Printer;
 
 /// Connection target, output printer and timeout of a command that talks to a server.
@@ -126,10 +127,13 @@ pub async fn within<T>(
     }
 }
 
-/// The server's error message, or the status code if there is none. A [`Refusal`] keeps its type.
+/// The server's error message, or the status code if there is none. [`Refusal`] and [`NoQuorum`] keep their types.
 pub fn refusal(status: &Status) -> anyhow::Error {
     if let Some(refusal) = Refusal::from_message(status.message()) {
         return refusal.into();
+    }
+    if let Some(failure) = NoQuorum::from_message(status.message()) {
+        return failure.into();
     }
     if status.message().is_empty() {
         return anyhow::anyhow!("the server refused: {}", status.code().description());
