@@ -253,4 +253,14 @@ fn no_start_revives_a_deleted_agent_token() {
     shell.ok(&format!("coracle down; echo {deleted} >chosen"));
     assert!(!start("--agent-token-file chosen").contains(deleted));
     shell.ok("coracle down; grep -q 'another token has the ID abcdef' log");
+
+    start("");
+    let rotated = shell.ok("coracle token rotate >&2; cut -c1-6 data/agent-token");
+    shell.ok(&format!("coracle backup valid.tar; coracle token rm {rotated}"));
+    shell.ok("coracle backup deleted.tar; coracle down");
+    for (backup, is_listed) in [("valid", true), ("deleted", false)] {
+        shell.ok(&format!("rm -r data; coracle restore {backup}.tar"));
+        assert_eq!(start("").contains(&rotated), is_listed, "{backup}");
+        shell.ok(&format!("coracle down; grep -q ^{rotated} data/agent-token"));
+    }
 }

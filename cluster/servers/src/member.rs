@@ -9,10 +9,10 @@ use local::data_dir::store_path;
 use run::up::directory::DataDir;
 use store::{Config, Embedded, InitialMember, InitialState, Member, Store};
 
-use crate::join;
 use crate::protocol::Applicant;
 use crate::roster::{Roster, catch_up};
 use crate::state::State;
+use crate::{agent_tokens, join};
 
 /// Servers that can join at the same time, abandoned attempts included.
 pub const MAX_LEARNERS: usize = 8;
@@ -66,8 +66,10 @@ pub async fn open(
         store.member_update(store.member_id(), &urls).await?;
     }
     if is_alone && state.name.is_empty() {
+        let roster = Roster(store.clone());
+        agent_tokens::remember_release(&roster).await?;
         // The servers of a backup are not part of the restored cluster.
-        Roster(store.clone()).keep_only(&own.name).await?;
+        roster.keep_only(&own.name).await?;
     }
     Ok(store)
 }

@@ -73,6 +73,7 @@ impl Roster {
     }
 
     pub async fn delete(&self, name: &str) -> anyhow::Result<()> {
+        crate::agent_tokens::remember_removal(self, name).await?;
         let deletions = [ROSTER, KEY_REPORTS].map(|prefix| {
             let range = KeyRange::single(format!("{prefix}{name}"));
             RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })

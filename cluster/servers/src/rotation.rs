@@ -51,6 +51,12 @@ pub struct Replacement {
     signature: String,
 }
 
+impl Replacement {
+    fn new(old: &Token, new: &Token) -> Self {
+        Self { token: new.secret.clone(), signature: old.sign(ROTATE, &new.secret) }
+    }
+}
+
 /// A server's side. The server token is written last, because it decides whether the work is repeated.
 pub fn accept(data_dir: &Path, replacement: &Replacement) -> anyhow::Result<()> {
     let new = server_token(&replacement.token).map_err(|fault| refused(400, fault))?;
@@ -111,7 +117,13 @@ impl Rotate {
             if old.secret != new.secret {
                 withdraw(&client, &old.for_agents()).await?;
             }
-            send(admin, &own, &old, &new).await
+            send(admin, &own, &old, &new).await?;
+            if matches!(own, Recipient::Directory(_)) {
+                // Only a server that is sent the token records its fingerprint in the store.
+                let body = serde_json::to_vec(&Replacement::new(&old, &new))?;
+                call(&client, "PUT", "token", body).await?;
+            }
+            anyhow::Ok(())
         };
         replacing.await.context("the rotation is unfinished; run the command here again")?;
         file::remove(&next, Survives::PowerLoss)?;
@@ -172,8 +184,7 @@ async fn recipients(
 }
 
 async fn send(admin: &Kubeconfig, to: &Recipient, old: &Token, new: &Token) -> anyhow::Result<()> {
-    let replacement =
-        Replacement { token: new.secret.clone(), signature: old.sign(ROTATE, &new.secret) };
+    let replacement = Replacement::new(old, new);
     let to = match to {
         Recipient::Server(server) => server,
         Recipient::Directory(path) => {

@@ -27,7 +27,7 @@ use crate::membership::Membership;
 use crate::protocol::{AUTHORITY, Authority, Keys, SHARED_FILES, refused};
 use crate::roster::catch_up;
 use crate::token::{SERVER_FILE, Token, is_same};
-use crate::{returning, rotation};
+use crate::{agent_tokens, returning, rotation};
 
 const MAX_BODY_BYTES: usize = 16 * 1024;
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -163,9 +163,11 @@ fn for_administrators() -> Router<Arc<Routes>> {
         answer(async move { own.membership.remove(&name).await.map(|()| json!({})) })
     };
     let token = |own: Shared, body: Body| {
-        answer(
-            async move { rotation::accept(&own.data_dir, &parse(body).await?).map(|()| json!({})) },
-        )
+        answer(async move {
+            rotation::accept(&own.data_dir, &parse(body).await?)?;
+            let token = Token::read(&own.data_dir.join(SERVER_FILE))?.for_agents();
+            agent_tokens::record(&*own.membership.roster.0, &token).await.map(|()| json!({}))
+        })
     };
     let change_keys = |own: Shared, body: Body| {
         answer(async move {

@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::Server;
-use crate::agent_tokens::AgentToken;
+use crate::agent_tokens::{self, AgentToken};
 use crate::duties::{label_node, provisioner};
 use crate::listener::Listener;
 use crate::membership::Membership;
@@ -51,11 +51,8 @@ impl Server<'_> {
             has_volumes: volumes.is_some(),
             reports_keys: true,
         };
-        self.admit_chosen_agent_token(cluster, &roster).await?;
-        let (listed, ()) = tokio::try_join!(
-            self.put_record(cluster, &roster, &record),
-            self.create_agent_token(cluster)
-        )?;
+        self.create_agent_tokens(cluster, &roster).await?;
+        let listed = self.put_record(cluster, &roster, &record).await?;
         let (store, serving) = (self.member.get().cloned(), peers.serving());
         self.listen(
             cluster,
@@ -158,54 +155,50 @@ impl Server<'_> {
         .await
     }
 
-    /// Only once, so that a deleted token stays deleted.
-    async fn create_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
-        let own = Token::read(&self.data_dir.path().join(SERVER_FILE))?;
-        let token = own.for_agents();
-        let is_created = match Token::read(&self.data_dir.path().join(AGENT_FILE)) {
-            Ok(former) => former.secret == token.secret,
-            Err(_) => self.flags.server.is_some() && self.token.is_some(),
-        };
-        let new = (!is_created).then_some(AgentToken {
-            token: token.clone(),
-            secret: own.agent_secret()?,
-            source: "the file agent-token",
-            way_out: "`coracle token rotate` replaces it",
-            may_be_unrecorded: false,
-        });
-        let authorities = pins::authorities(self.data_dir.path())?;
-        let file = (self.data_dir.path().join(AGENT_FILE), token, authorities);
-        let with = (cluster.admin(), cluster.store.shared(), new, file);
-        now_or_later(&self.presence, "agent-token", with, |(admin, store, new, file)| async move {
-            if let Some(new) = new {
-                new.create_once(admin, store).await?;
-            }
-            let (path, token, authorities) = file;
-            token.write(&path, &authorities)
-        })
-        .await
-    }
-
     /// Must precede [`Self::put_record`], because the former record tells which release ran here last.
-    async fn admit_chosen_agent_token(
+    async fn create_agent_tokens(
         &self,
         cluster: &ControlPlane,
         roster: &Roster,
     ) -> anyhow::Result<()> {
-        let Some(token) = &self.agent_token else { return Ok(()) };
-        // The releases that report no keys are also those that keep no fingerprints of tokens.
-        let is_outdated = |record: &Record| record.name == self.name() && !record.reports_keys;
-        let chosen = AgentToken {
-            token: token.for_agents(),
-            secret: token.chosen_agent_secret()?,
-            source: "--agent-token",
-            way_out: "remove the setting, or set a new token from `coracle token generate`",
-            may_be_unrecorded: roster.list().await?.iter().any(is_outdated),
-        };
-        let with = (cluster.admin(), cluster.store.shared(), chosen);
-        now_or_later(&self.presence, "agent-token", with, |(admin, store, chosen)| {
-            chosen.create_once(admin, store)
-        })
+        let is_first_start = self.state.name.is_empty();
+        // A restored store without space could not note the release of its former servers.
+        let may_be_unrecorded = (is_first_start && cluster.store.is_read_only())
+            || agent_tokens::may_lack_fingerprints(roster).await?;
+        let own = Token::read(&self.data_dir.path().join(SERVER_FILE))?;
+        let mut tokens = vec![AgentToken {
+            token: own.for_agents(),
+            secret: own.agent_secret()?,
+            source: "the file agent-token",
+            way_out: "`coracle token rotate` replaces it",
+            // No release has had a token that this start has generated.
+            may_be_unrecorded: may_be_unrecorded && self.token.is_some(),
+        }];
+        if let Some(chosen) = &self.agent_token {
+            let may_be_returning = is_first_start
+                && self.flags.server.is_some()
+                && agent_tokens::has_earlier_server_left(roster).await?;
+            tokens.push(AgentToken {
+                token: chosen.for_agents(),
+                secret: chosen.chosen_agent_secret()?,
+                source: "--agent-token",
+                way_out: "remove the setting, or set a new token from `coracle token generate`",
+                may_be_unrecorded: may_be_unrecorded || may_be_returning,
+            });
+        }
+        let authorities = pins::authorities(self.data_dir.path())?;
+        let file = (self.data_dir.path().join(AGENT_FILE), own.for_agents(), authorities);
+        let with = (cluster.admin(), cluster.store.shared(), tokens, file);
+        now_or_later(
+            &self.presence,
+            "agent-token",
+            with,
+            |(admin, store, tokens, file)| async move {
+                agent_tokens::create_once(tokens, admin, store).await?;
+                let (path, token, authorities) = file;
+                token.write(&path, &authorities)
+            },
+        )
         .await
     }
 
