@@ -355,6 +355,25 @@ fn further_nodes_follow_revocations_and_a_hurried_rollover() {
 }
 
 #[test]
+fn a_paced_step_waits_for_a_node_unless_it_is_forced() {
+    let shell = tests::Shell::new().with_data_dir("data");
+    let metadata = json!({"name": "dead", "annotations": {"coracle.dev/host-key": "lost"}});
+    let dead = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata});
+    shell.ok(&format!("coracle up -d --runtime none; echo '{dead}' | kubectl create -f -"));
+    // A stopped cluster cannot know that the node is down.
+    shell.ok("coracle down; coracle certs rotate-ca ca --pace 3s; coracle start");
+    eventually("the report", || {
+        shell
+            .run("coracle status >status || :; grep 'waits for these: node dead is down' status")
+            .succeeded()
+    });
+    shell.ok("test -e data/pki/ca.next.key");
+    shell.ok("coracle certs rotate-ca ca --pace 3s --force");
+    eventually("the retirement", || shell.run("test ! -e data/pki/ca.rollover").succeeded());
+    shell.ok("coracle down");
+}
+
+#[test]
 fn a_stopped_server_refuses_the_steps_that_lock_agents_out() {
     let shell = tests::Shell::new();
     shell.ok("coracle server --data-dir data --runtime none --advertise-address 127.0.0.1 >log 2>&1 </dev/null &

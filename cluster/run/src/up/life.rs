@@ -31,6 +31,7 @@ use super::part_ports::PartPorts;
 use super::pki::Pki;
 use super::preload::{Preload, Target};
 use super::role::Role;
+use super::rollover::{DueSteps, Pacer};
 use super::run_file::RunFile;
 use super::services::Services;
 use super::{ready, relocation, space};
@@ -76,6 +77,7 @@ struct Running {
     urls: Urls,
     notes: Vec<String>,
     faults: Faults,
+    due_steps: DueSteps,
     kubeconfig_copy: Option<KubeconfigCopy>,
 }
 
@@ -141,6 +143,7 @@ impl Life<'_> {
         let pki = Pki::config(options, data_dir, node_address, url);
         let store_pages =
             listeners.etcd.as_ref().map(|etcd| etcd.pages.clone()).unwrap_or_default();
+        let due_steps = pki.due_steps.clone();
         let kubeconfig_copy = pki.kubeconfig_copy.clone();
         identity::note_first_start(data_dir.path())?;
         let (Pki { rotation, status, tls }, store) =
@@ -185,6 +188,7 @@ impl Life<'_> {
             urls,
             notes,
             faults: Faults::default(),
+            due_steps,
             kubeconfig_copy,
         })
     }
@@ -208,6 +212,7 @@ impl Life<'_> {
             urls,
             notes,
             faults,
+            due_steps,
             kubeconfig_copy,
         } = running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
@@ -228,6 +233,16 @@ impl Life<'_> {
         let node = super::announce::node_reference(&cluster.name);
         let reporter =
             Reporter { faults: faults.clone(), events: maintenance.events.clone(), node };
+        let pacer = Pacer {
+            pki: data_dir.pki(),
+            due: due_steps.clone(),
+            admin: cluster.admin(),
+            ask_servers: role.ask_servers(),
+            reporter: reporter.clone(),
+        };
+        maintenance
+            .stage
+            .part("certificates", pacer, |pacer, stop| stop.run_until_cancelled_owned(pacer.run()));
         super::backups::start(&maintenance.stage, options, data_dir.path(), reporter);
         let kubeconfig = data_dir.kubeconfig();
         if !inside::is_first() {

@@ -29,6 +29,7 @@ pub mod preload;
 mod ready;
 mod relocation;
 pub mod role;
+pub mod rollover;
 mod rotation;
 mod run_file;
 pub mod services;

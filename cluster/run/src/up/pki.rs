@@ -42,6 +42,7 @@ impl Pki {
             kubeconfig_output: options.host.kubeconfig.clone(),
             server,
             protocol: options.containers.hardening.tls.protocol(),
+            due_steps: Default::default(),
         }
     }
 

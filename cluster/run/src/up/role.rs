@@ -10,6 +10,7 @@ use super::control_plane::ControlPlane;
 use super::listeners::Listeners;
 use super::nodes::Nodes;
 use super::pki::{Pki, PkiConfig};
+use super::rollover::AskServers;
 use super::tls::Tls;
 
 /// [`life`](super::life) calls the methods in this order. Their defaults are those of a cluster of one process.
@@ -35,6 +36,11 @@ pub trait Role {
         tls: &Tls,
         stage: &Stage,
     ) -> anyhow::Result<()>;
+
+    /// The way to ask the servers on other hosts before an automatic step of a CA's rollover.
+    fn ask_servers(&self) -> Option<AskServers> {
+        None
+    }
 
     /// The last step of the start, once all parts run. Nothing of the start can fail after it.
     async fn ready(&self) -> anyhow::Result<()> {

@@ -25,6 +25,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::watch;
 
+use super::rollover::DueSteps;
+
 /// Polling interval. A check reads the modification times of two directories.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed round, for causes such as a full disk.
@@ -43,6 +45,8 @@ pub struct PkiConfig {
     pub server: String,
     /// Versions and cipher suites of the API and the kubelet.
     pub protocol: certs::Protocol,
+    /// The steps of rollovers that the rounds leave to the pacer.
+    pub due_steps: DueSteps,
 }
 
 /// Results of the last round, for controllers and metrics.
@@ -122,14 +126,7 @@ impl Rotation {
 
     fn publish(&mut self, round: Round, events: &EventRecorder) {
         for (kind, step) in round.steps {
-            let message = step_message(kind, step);
-            tracing::info!("{message}");
-            events.event_about(
-                subject(),
-                EventType::Normal,
-                "CertificateAuthorityRollover",
-                message,
-            );
+            report_step(events, kind, step);
         }
         let roots = round.pki.ca.roots_pem();
         self.roots.send_if_modified(|known| {
@@ -177,6 +174,12 @@ fn rfc3339(time: OffsetDateTime) -> String {
     time.format(&Rfc3339).unwrap_or_else(|_| time.to_string())
 }
 
+pub(super) fn report_step(events: &EventRecorder, kind: AuthorityKind, step: Step) {
+    let message = step_message(kind, step);
+    tracing::info!("{message}");
+    events.event_about(subject(), EventType::Normal, "CertificateAuthorityRollover", message);
+}
+
 fn step_message(kind: AuthorityKind, step: Step) -> String {
     let authority = kind.name();
     match step {
@@ -211,6 +214,7 @@ fn attempt_round(
     current: Option<(&ClusterPki, IpAddr)>,
 ) -> anyhow::Result<(Round, Vec<Stamp>)> {
     let now = OffsetDateTime::now_utc();
+    config.due_steps.postpone(&config.pki, &config.settings, now)?;
     let authorities = authority_stamps(&config.pki);
     let round = match current {
         Some((current, address)) => {

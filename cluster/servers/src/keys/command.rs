@@ -1,6 +1,6 @@
 //! The side of `coracle certs`: it checks, changes its own files, and then has the others follow.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -10,8 +10,10 @@ use certs::cluster::{AuthorityKind, ClusterAuthority, Layout};
 use certs::rotation::Step;
 use certs_tool::{KeyAction, KeyChange, Perform};
 use client::https::Kubeconfig;
+use futures::future::BoxFuture;
 use local::control_planes::{ControlPlanes, IsolatedPlanes};
 use local::data_dir::{self, Entry};
+use run::up::rollover::{Laggard, Servers};
 
 use super::followers::Followers;
 use super::order::Order;
@@ -92,6 +94,34 @@ fn change_isolated(
         }
     }
     Ok(())
+}
+
+/// Implements [`run::up::rollover::AskServers`].
+pub fn ask_servers(
+    pki: PathBuf,
+    urls: Vec<String>,
+    kind: AuthorityKind,
+    step: Step,
+) -> BoxFuture<'static, anyhow::Result<Servers>> {
+    Box::pin(async move {
+        let others = Others::new(&pki, &urls)?;
+        let answers = others.send(kind, &Order::Probe).await;
+        let answers = answers
+            .context("it waits until every server is up and runs this release, or is removed")?;
+        let own = Standing::read(&pki, kind)?;
+        let mut servers = Servers::default();
+        for (url, other) in answers {
+            if let Some(obstacle) = own.obstacle(&other, step) {
+                let text = format!("server {url} ({obstacle})");
+                servers.laggards.push(Laggard { text, is_down: false });
+            } else if other.stage == Stage::after(step) {
+                servers.is_taken = true;
+            } else if !other.is_loaded {
+                servers.laggards.push(Laggard::not_loaded(format!("server {url}")));
+            }
+        }
+        Ok(servers)
+    })
 }
 
 /// The servers on other hosts.

@@ -2,53 +2,34 @@
 //!
 //! A switch locks out whoever does not trust the new CA, and a retirement whoever has a certificate of the old one.
 //! Both are therefore refused until all have followed the step before. No node can hold up a revocation.
-//! The steps of `--pace` go by the clock, so such a rollover begins only if all nodes are there to follow.
+//! A rollover with `--pace` begins only if all nodes are there to follow, and [`run::up::rollover`] checks its steps.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use base::order::CollectOrdered;
 use certs::cluster::AuthorityKind;
 use certs::rotation::{REVOCATION_LISTS, Step};
-use certs::x509::Certificate;
 use certs_tool::{KeyAction, KeyChange};
-use local::control_planes::{ControlPlane, ControlPlanes};
+use local::control_planes::ControlPlanes;
 use local::data_dir::{self, Entry};
-use local::nodes::Roster;
-use run::up::node_trust::signer;
+use run::up::rollover::{FOLLOW_TIMEOUT, Goal, Laggard, Machine, describe, set_forced};
 use run_process::host::runtime::block_on;
 
 use super::command::{Others, admin_client};
-use super::loaded::is_loaded;
-use super::nodes::Goal;
 use super::standing::{Stage, Standing};
 
-/// Longer than a node that has just died stays Ready.
-const TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(300);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-const MAX_NAMED: usize = 20;
-
-/// A control plane or a node that has not followed.
-pub struct Laggard {
-    /// A clause that names it and tells why.
-    pub text: String,
-    /// True if waiting does not help.
-    pub is_down: bool,
-}
 
 pub struct Followers<'a> {
     pki: PathBuf,
-    /// The control planes that run on this machine.
-    planes: Vec<ControlPlane>,
+    machine: Machine,
     /// The URLs of the other servers that the change reaches.
     servers: &'a [String],
     /// `None` while the cluster is stopped.
     api: Option<String>,
-    /// The stopped nodes of this machine, which join again at their next start.
-    stopped: BTreeSet<String>,
     may_have_agents: bool,
 }
 
@@ -58,26 +39,15 @@ impl<'a> Followers<'a> {
         all: &'a ControlPlanes,
         change: &KeyChange<'_>,
     ) -> anyhow::Result<Self> {
-        let own = ControlPlane { name: "this host".to_owned(), data_dir: data_dir.to_owned() };
-        let mut planes = vec![own];
-        let mut servers: &[String] = &[];
-        match all {
-            ControlPlanes::Isolated(isolated) => planes = isolated.all().cloned().collect(),
-            ControlPlanes::Servers(urls) if !change.is_for_this_host => servers = urls,
-            ControlPlanes::Single | ControlPlanes::Servers(_) => {}
-        }
-        let data_dir = planes[0].data_dir.clone();
-        let roster = Roster::read(&data_dir)?;
-        let members = roster.members().into_iter().filter(|(_, member)| member.stopped);
-        let stopped = members.map(|(number, _)| roster.name(number)).collect_set();
-        // The lock of the first isolated control plane's directory is the machine's.
-        planes.retain(|one| {
-            data_dir::holder(&one.data_dir).is_some() && !stopped.contains(&one.name)
-        });
-        let api = data_dir::running(&data_dir).map(|running| running.apiserver);
+        let servers: &[String] = match all {
+            ControlPlanes::Servers(urls) if !change.is_for_this_host => urls,
+            ControlPlanes::Single | ControlPlanes::Isolated(_) | ControlPlanes::Servers(_) => &[],
+        };
+        let machine = Machine::read(data_dir, all)?;
+        let api = data_dir::running(&machine.data_dir).map(|running| running.apiserver);
         let api = api.or_else(|| servers.first().cloned());
-        let may_have_agents = data_dir::is_server(&data_dir) && roster.isolated.is_none();
-        Ok(Self { pki: Entry::Pki.at(&data_dir), planes, servers, api, stopped, may_have_agents })
+        let may_have_agents = data_dir::is_server(&machine.data_dir);
+        Ok(Self { pki: Entry::Pki.at(&machine.data_dir), machine, servers, api, may_have_agents })
     }
 
     /// Refuses a step that would lock somebody out.
@@ -123,7 +93,12 @@ impl<'a> Followers<'a> {
     /// Returns once the change is in effect, or names those for which it is not.
     pub fn after(&self, action: KeyAction<'_>) -> anyhow::Result<()> {
         let behind = match action {
-            KeyAction::Rollover { authorities, .. } => self.wait(authorities, None)?,
+            KeyAction::Rollover { authorities, is_paced, is_forced, .. } => {
+                if authorities.contains(&AuthorityKind::Kubernetes) {
+                    set_forced(&self.pki, is_paced && is_forced)?;
+                }
+                self.wait(authorities, None)?
+            }
             KeyAction::Revoke { authority: AuthorityKind::Kubernetes, .. } => {
                 let lists = base::textfile::read(&self.pki.join(REVOCATION_LISTS))?;
                 self.wait(&[], Some(&Goal::Rejects(lists)))?
@@ -138,24 +113,13 @@ impl<'a> Followers<'a> {
 
     /// `None` for a step that is out of order, and for a repeated switch.
     fn goal_before(&self, step: Step) -> anyhow::Result<Option<Goal>> {
-        let kind = AuthorityKind::Kubernetes;
-        let read = |name: &str| base::textfile::read(&self.pki.join(name));
-        let stage = Standing::read(&self.pki, kind)?.stage;
-        if step == Step::Announce && stage != Stage::Switched {
-            return Ok(Some(Goal::Answers));
-        }
-        if step == Step::Switch && stage == Stage::Announced {
-            let successor = Certificate::from_pem(&read("ca.next.crt")?)?;
-            return Ok(Some(Goal::Trusts(Box::new(successor))));
-        }
-        if step == Step::Retire && stage == Stage::Switched {
-            let mut former = Certificate::all_from_pem(&read("ca.crt")?)?;
-            // Without a key, the first CA stays.
-            let kept = signer(&self.pki, kind).or_else(|| former.first().cloned());
-            former.retain(|one| Some(one) != kept.as_ref());
-            return Ok(Some(Goal::HasLeft(former)));
-        }
-        Ok(None)
+        let stage = Standing::read(&self.pki, AuthorityKind::Kubernetes)?.stage;
+        let is_next = match step {
+            Step::Announce => stage != Stage::Switched,
+            Step::Switch => stage == Stage::Announced,
+            Step::Retire => stage == Stage::Switched,
+        };
+        is_next.then(|| Goal::before(&self.pki, step)).transpose()
     }
 
     /// Waits until the control planes have loaded `kinds` and the nodes have reached `goal`. Describes the rest.
@@ -164,7 +128,7 @@ impl<'a> Followers<'a> {
         block_on(async {
             let admin = admin_client(&self.pki, api).context("cannot ask the cluster")?;
             let others = Others::new(&self.pki, self.servers)?;
-            let mut done = self.stopped.clone();
+            let mut done = self.machine.stopped.clone();
             let begun = Instant::now();
             let mut reported = begun;
             loop {
@@ -177,11 +141,11 @@ impl<'a> Followers<'a> {
                         },
                     ));
                 }
-                if laggards.iter().all(|one| one.is_down) || begun.elapsed() >= TIMEOUT {
+                if laggards.iter().all(|one| one.is_down) || begun.elapsed() >= FOLLOW_TIMEOUT {
                     return Ok((!laggards.is_empty()).then(|| describe(&laggards)));
                 }
                 if reported.elapsed() >= PROGRESS_INTERVAL {
-                    let left = TIMEOUT.saturating_sub(begun.elapsed()).as_secs();
+                    let left = FOLLOW_TIMEOUT.saturating_sub(begun.elapsed()).as_secs();
                     eprintln!("waiting up to {left}s: {}", describe(&laggards));
                     reported = Instant::now();
                 }
@@ -193,22 +157,12 @@ impl<'a> Followers<'a> {
     async fn lagging_planes(&self, others: &Others<'_>, kinds: &[AuthorityKind]) -> Vec<Laggard> {
         let mut names = BTreeSet::new();
         for &kind in kinds {
-            let local = self.planes.iter().filter(|plane| !is_loaded(&plane.pki(), kind));
-            names.extend(local.map(|plane| plane.name.clone()));
+            names.extend(self.machine.not_loaded(kind));
             match others.not_loaded(kind).await {
                 Ok(urls) => names.extend(urls.iter().map(|url| format!("server {url}"))),
                 Err(error) => return vec![Laggard { text: format!("{error:#}"), is_down: true }],
             }
         }
-        let texts = names.iter().map(|name| format!("{name} has not loaded the last step"));
-        texts.map(|text| Laggard { text, is_down: false }).collect()
+        names.into_iter().map(Laggard::not_loaded).collect()
     }
-}
-
-fn describe(laggards: &[Laggard]) -> String {
-    let mut texts: Vec<_> = laggards.iter().take(MAX_NAMED).map(|one| one.text.clone()).collect();
-    if laggards.len() > MAX_NAMED {
-        texts.push(format!("and {} more", laggards.len() - MAX_NAMED));
-    }
-    texts.join("; ")
 }

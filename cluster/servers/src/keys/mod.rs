@@ -6,10 +6,8 @@
 
 mod command;
 mod followers;
-mod loaded;
-mod nodes;
 mod order;
 mod standing;
 
-pub use self::command::change_keys;
+pub use self::command::{ask_servers, change_keys};
 pub use self::order::accept;

@@ -6,10 +6,9 @@ use anyhow::Context;
 use certs::cluster::{AuthorityKind, Settings};
 use certs::rotation::{Pace, Phase, Rollover, Step};
 use local::files;
+use run::up::rollover::is_loaded;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
-
-use super::loaded::is_loaded;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub enum Stage {

@@ -22,6 +22,7 @@ use run::up::listeners::Listeners;
 use run::up::nodes::Nodes;
 use run::up::pki::{Pki, PkiConfig};
 use run::up::role::Role;
+use run::up::rollover::AskServers;
 use run::up::tls::Tls;
 use run_process::host::signals::Signals;
 use run_process::supervisor::{Stage, Supervisor};
@@ -285,6 +286,10 @@ impl Role for Server<'_> {
             );
         }
         Ok(options)
+    }
+
+    fn ask_servers(&self) -> Option<AskServers> {
+        Some(crate::keys::ask_servers)
     }
 
     async fn ready(&self) -> anyhow::Result<()> {

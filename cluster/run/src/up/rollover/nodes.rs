@@ -1,10 +1,13 @@
 //! Asks the kubelets of joined nodes whether they have followed a change of the cluster's CA.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use certs::cluster::AuthorityKind;
 use certs::node::HOST_KEY;
+use certs::rotation::Step;
 use certs::x509::Certificate;
 use client::light::Node;
 use futures::StreamExt;
@@ -13,10 +16,35 @@ use kubelet_lite::rest;
 use kubelet_lite::server::NodeCertificates;
 use serde_json::Value;
 
-use super::followers::Laggard;
+use crate::up::node_trust::signer;
 
+/// Longer than a node that has just died stays Ready.
+pub const FOLLOW_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_NAMED: usize = 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_REQUESTS: usize = 32;
+
+/// A control plane or a node that has not followed.
+pub struct Laggard {
+    /// A clause that names it and tells why.
+    pub text: String,
+    /// True if waiting does not help.
+    pub is_down: bool,
+}
+
+impl Laggard {
+    pub fn not_loaded(name: String) -> Self {
+        Self { text: format!("{name} has not loaded the last step"), is_down: false }
+    }
+}
+
+pub fn describe(laggards: &[Laggard]) -> String {
+    let mut texts: Vec<_> = laggards.iter().take(MAX_NAMED).map(|one| one.text.clone()).collect();
+    if laggards.len() > MAX_NAMED {
+        texts.push(format!("and {} more", laggards.len() - MAX_NAMED));
+    }
+    texts.join("; ")
+}
 
 /// The state that every node has to reach.
 pub enum Goal {
@@ -31,6 +59,23 @@ pub enum Goal {
 }
 
 impl Goal {
+    /// The goal before `step`, which has to be the next step of the cluster's CA in `pki`.
+    pub fn before(pki: &Path, step: Step) -> anyhow::Result<Self> {
+        let read = |name: &str| base::textfile::read(&pki.join(name));
+        Ok(match step {
+            Step::Announce => Self::Answers,
+            Step::Switch => Self::Trusts(Box::new(Certificate::from_pem(&read("ca.next.crt")?)?)),
+            Step::Retire => {
+                let mut former = Certificate::all_from_pem(&read("ca.crt")?)?;
+                // Without a key, the first CA stays.
+                let kept =
+                    signer(pki, AuthorityKind::Kubernetes).or_else(|| former.first().cloned());
+                former.retain(|one| Some(one) != kept.as_ref());
+                Self::HasLeft(former)
+            }
+        })
+    }
+
     fn shortfall(&self, node: &NodeCertificates) -> Option<&'static str> {
         match self {
             Self::Answers => None,

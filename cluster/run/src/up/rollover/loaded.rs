@@ -7,7 +7,8 @@ use certs::Embedded;
 use certs::cluster::{AuthorityKind, ClusterAuthority};
 use certs::x509::Certificate;
 use local::data_dir::Entry;
-use run::up::node_trust::signer;
+
+use crate::up::node_trust::signer;
 
 /// Before a handshake, listeners and clients look at their files unless they have done so within this time.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
