@@ -254,10 +254,41 @@ fn copies_and_restored_backups_leave_the_ports_to_their_original() {
         assert_eq!(ports(copy).0, api, "{copy} keeps its new port");
     }
     assert_eq!(ports("chosen --secure-port 6443").0, original.0);
+    shell.ok("cp -a chosen inherited; cp -a copy second");
+    assert_ne!(ports("inherited").0, original.0);
+    let second = ports("second").0;
+    shell.ok("coracle rm --data-dir copy");
+    let (api, store) = ports("second");
+    assert!(api == second && store != original.1, "the copy of a removed copy: {api} {store}");
     shell.ok("mv a moved");
     assert_eq!(ports("moved"), original);
     shell.ok("coracle rm --data-dir moved; coracle restore --data-dir heir a.tar.gz");
     assert_eq!(ports("heir"), original);
+}
+
+#[test]
+fn the_copy_of_a_server_takes_its_port_only_on_request_or_once_it_has_gone() {
+    let shell = Shell::new();
+    let has_usual_port = |arguments: &str| {
+        let run = shell.ok(&format!(
+            "set -- {arguments}; rm -f log
+            coracle server --runtime none --advertise-address 127.0.0.1 --data-dir $@ >log 2>&1 &
+            until grep -qs '^ready in' log; do kill -0 $!; ((SECONDS < 300)); sleep 0.2; done
+            cat $1/run.json; kill $!; wait"
+        ));
+        run.contains(":6443\"")
+    };
+    assert!(has_usual_port("a --secure-port 6443"));
+    shell.ok("cp -a a copy; coracle backup --data-dir a file");
+    let command = shell.ok("coracle restore --data-dir restored file 2>notes");
+    assert!(!command.contains("--secure-port"), "{command}");
+    for copy in ["copy", "restored"] {
+        assert!(!has_usual_port(copy), "{copy}");
+    }
+    shell.ok("for said in notes log; do grep 'start the copy with --secure-port=6443' $said; done");
+    assert!(has_usual_port("copy --secure-port 6443"));
+    shell.ok("grep 'answers the clients of' log; mv a broken");
+    assert!(has_usual_port("restored"));
 }
 
 #[test]

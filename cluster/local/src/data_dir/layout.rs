@@ -56,6 +56,7 @@ entries! {
     Format                  "format"                    Always      File;
     Lock                    "lock"                      Never       File;
     Origin                  "last-place"                Never       File;
+    Lineage                 "copied-from.json"          Never       File;
     Settings                "settings.json"             Otherwise   File;
     Unfinished              ".new-#-#"                  Never       File;
     KnownServers            "*.kubeconfig.servers"      Never       File;

@@ -2,6 +2,7 @@
 
 pub mod claim;
 mod layout;
+pub mod lineage;
 mod origin;
 pub mod volumes;
 
@@ -14,7 +15,7 @@ use serde::Deserialize;
 
 pub use self::claim::*;
 pub use self::layout::{Entry, InBackup, OnRemoval, is_own, matches};
-pub use self::origin::{is_copy, original, source};
+pub use self::origin::{is_copy, original};
 use crate::files::{self, cannot};
 
 /// The default for root, and so for services.

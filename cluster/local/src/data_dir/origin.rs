@@ -13,6 +13,15 @@ pub(super) fn record(path: &Path) -> anyhow::Result<()> {
     if is_in_place(path) {
         return Ok(());
     }
+    if let Some(original) = original(path) {
+        super::lineage::write(path, &super::lineage::read(path))?;
+        if super::is_agent(path) && !is_further_node(path) || Entry::Witness.at(path).exists() {
+            tracing::warn!(
+                "this copy takes the place of {} in its cluster; do not start that directory again",
+                original.display()
+            );
+        }
+    }
     let place = format!("\n{}", path.canonicalize()?.display());
     files::write(&Entry::Origin.at(path), files::PRIVATE, (output::stamp() + &place).as_bytes())
 }
@@ -20,10 +29,7 @@ pub(super) fn record(path: &Path) -> anyhow::Result<()> {
 /// Refuses the copy of a running member, since the other hosts would take the two for one.
 pub(super) fn refuse_second_member(path: &Path) -> anyhow::Result<()> {
     let Some(original) = original(path) else { return Ok(()) };
-    // A further node is copied with its whole cluster.
-    let is_further_node = files::parent(path).ends_with(Entry::Nodes.name())
-        && super::exists(files::parent(files::parent(path)));
-    if is_further_node || !super::may_have_peers(path) {
+    if is_further_node(path) || !super::may_have_peers(path) {
         return Ok(());
     }
     anyhow::ensure!(
@@ -36,6 +42,12 @@ pub(super) fn refuse_second_member(path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A further node is copied with its whole cluster.
+fn is_further_node(path: &Path) -> bool {
+    let nodes = files::parent(path);
+    nodes.ends_with(Entry::Nodes.name()) && super::exists(files::parent(nodes))
+}
+
 /// True for a copy that has never been started, while its original exists.
 pub fn is_copy(path: &Path) -> bool {
     original(path).is_some()
@@ -46,15 +58,6 @@ pub fn original(path: &Path) -> Option<PathBuf> {
     let text = read(path)?;
     let place = Path::new(text.split_once('\n')?.1);
     (!files::is_same(place, path) && read(place).as_ref() == Some(&text)).then(|| place.to_owned())
-}
-
-/// The directory from which `path` was copied or restored, for as long as it has that cluster. Unlike [`original`],
-/// this outlasts the first start.
-pub fn source(path: &Path) -> Option<PathBuf> {
-    let source = original(path).or_else(|| super::volumes::Origin::read(path).ok()??.copy_of)?;
-    let identities = super::identity(path).zip(super::identity(&source));
-    let is_replaced = identities.is_some_and(|(own, theirs)| own != theirs);
-    (super::exists(&source) && !is_replaced && !files::is_same(&source, path)).then_some(source)
 }
 
 /// True if the directory's last start was at its present path.

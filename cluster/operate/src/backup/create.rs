@@ -94,6 +94,7 @@ impl Backup {
             settings: (known.is_some() || !record.inputs().is_empty()).then_some(record),
             inputs,
             has_automatic_port: cluster.has_automatic_port(),
+            copied_from: data_dir::lineage::read(path),
             revision: status.revision,
             keys: status.total_keys,
             volumes: extras.volumes,

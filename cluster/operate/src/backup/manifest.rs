@@ -41,6 +41,9 @@ pub struct Manifest {
     /// True if a start in the background has chosen the API's port, and the user has not.
     #[serde(default)]
     pub has_automatic_port: bool,
+    /// The directories from which `data_dir` was copied or restored, nearest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copied_from: Vec<PathBuf>,
     /// Names of the cluster's flags that `settings` leaves out.
     #[serde(default)]
     pub omitted_flags: Vec<String>,

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
+use local::data_dir::lineage;
 use local::exit::Usage;
 use local::{data_dir, files};
 use settings::kinds::Kind;
@@ -14,6 +15,7 @@ use settings::{Key, Record, Recorded, Role, Values, key, keys};
 use super::chosen::{Requested, is_resumable};
 use super::named::Cluster;
 use super::saved::Saved;
+use crate::restore::take_fixed_ports;
 
 const PORTS: [Key; 3] = keys!["secure-port", "client-port", "peer-port"];
 
@@ -35,6 +37,7 @@ impl Cluster {
                 .with_context(files::cannot("use", &self.settings_file()))?;
             if let Some(former) = &former_place {
                 values.overlay(values.relative_to(former).anchored_in(present));
+                self.leave_ports_to(former, &mut values);
             }
             anyhow::Ok(values)
         };
@@ -62,7 +65,18 @@ impl Cluster {
             last.variables =
                 Some(flags.filter_map(clap::Arg::get_long).map(str::to_owned).collect());
         }
+        if let Some(former) = &last.former_place {
+            self.leave_ports_to(former, &mut last.record.values);
+        }
         Some(last)
+    }
+
+    /// Takes the ports out of settings that were written at `former_place`, if that is an original of this cluster.
+    fn leave_ports_to(&self, former_place: &Path, values: &mut Values) {
+        let originals = lineage::originals(&self.local.data_dir);
+        if originals.iter().any(|original| files::is_same(&original.path, former_place)) {
+            take_fixed_ports(values, &Values::default());
+        }
     }
 
     /// Reads `cluster.json` for a caller that will save it, and brings its flags up to date with the record.
@@ -112,8 +126,8 @@ impl Cluster {
         let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
         // A copy has the keys of its original, whose context would lead to it on the same port.
         let path = &self.local.data_dir;
-        let originals_port = data_dir::source(path).and_then(|source| data_dir::last_port(&source));
-        let is_originals = data_dir::is_copy(path) || originals_port == Some(saved.port);
+        let is_originals = data_dir::is_copy(path)
+            || lineage::originals(path).iter().any(|original| original.port == saved.port);
         let last = Some(saved.port).filter(|port| *port != 0 && !is_originals).filter(is_free);
         let any = self.has_own_directory().then_some(0);
         let of_store = if record.external_etcd()?.is_some() { None } else { any };

@@ -17,7 +17,7 @@ use super::relocate::Relocation;
 use super::replacement::Replacement;
 use super::staging::Staging;
 use super::volume_placement::{Placement, end_inheritance};
-use super::{lost_volumes, target, undo};
+use super::{lost_volumes, ports, target, undo};
 use crate::backup::manifest::Manifest;
 use crate::backup::{Fault, Source, Unpacked, inputs};
 use crate::cluster::Cluster;
@@ -120,6 +120,7 @@ fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {
         );
     }
     crate::secret_settings::note_unrecorded(path);
+    ports::advise(path, &record);
     println!("start it with: coracle {}", record.command_line(path));
     Ok(())
 }
@@ -220,7 +221,7 @@ fn restore_backup(
     // In the printed command, the original's port would count as the user's choice.
     if manifest.has_automatic_port
         && record.role == settings::Role::Up
-        && data_dir::source(path).is_some()
+        && !data_dir::lineage::originals(path).is_empty()
     {
         record.values.take(key!("secure-port"));
     }
@@ -280,6 +281,7 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
         values.overlay(record.values);
         record.values = values;
     }
+    ports::separate(unpacked, path, &mut record)?;
     let mut volumes = Placement::begin(staging, unpacked, path)?.perform(&mut record)?;
     if record.external_etcd()?.is_some() {
         files::rename(snapshot, &staging.entry(ETCD_SNAPSHOT))?;

@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use local::data_dir::lineage::API_PORT;
 use serde::{Deserialize, Serialize};
 use servers::State;
 use settings::key;
@@ -12,8 +13,6 @@ use settings::key;
 use super::report::Report;
 use super::rollback;
 use crate::restore::replaced_directories;
-
-const DEFAULT_PORT: &str = "6443";
 
 /// One server's view of the cluster. Servers know each other by the URLs of their APIs.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -34,7 +33,9 @@ impl Peers {
         }
         let state = last_state(path)?;
         let (host, _) = state.peer_url.rsplit_once(':').context("server.json lacks peerUrl")?;
-        let port = record.values.get(key!("secure-port")).unwrap_or(DEFAULT_PORT);
+        // A copy beside its original has another port without a flag.
+        let last = local::data_dir::last_port(path).unwrap_or(API_PORT).to_string();
+        let port = record.values.get(key!("secure-port")).unwrap_or(&last);
         // If there is nothing to undo, the checks of `--undo` refuse.
         let undo = rollback::pending_undo(path).ok().flatten().filter(|it| !it.is_interrupted());
         let replaced = undo.map(|undo| State::read(&undo.directory())).transpose()?;

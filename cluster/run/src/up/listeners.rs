@@ -6,15 +6,14 @@ use std::path::Path;
 
 use anyhow::{anyhow, bail};
 use local::address::local_url;
-use local::data_dir;
-use run_process::inside;
-use settings::Role;
+use local::data_dir::lineage::API_PORT;
 use settings::cluster::Settings;
+use settings::{Role, key};
 use tokio::net::TcpListener;
 
+use super::copy_ports::CopyPorts;
 use super::part_ports::StorePages;
 
-const API_PORT: u16 = 6443;
 /// Default port of a kubelet. If another cluster on this host uses it, any free port is taken: clients
 /// read the port from the Node object.
 const KUBELET_PORT: u16 = 10250;
@@ -59,21 +58,20 @@ struct Port {
 impl Listeners {
     pub async fn bind(options: &Settings, path: &Path) -> anyhow::Result<Self> {
         let ip = options.bind_address;
-        // A copy has the keys of its original, whose clients would not notice that they write to the wrong cluster.
-        // The ports of a server are known to other hosts, and those of an isolated node are not the machine's.
-        let may_move = options.record.role == Role::Up && !inside::is_inside();
-        let original = data_dir::source(path).filter(|_| may_move);
-        let originals_port = original.as_deref().and_then(data_dir::last_port);
-        let [api, client, peer] = if original.is_some() {
-            let is_own = |port: &u16| *port != API_PORT && Some(*port) != originals_port;
-            [data_dir::last_port(path).filter(is_own).unwrap_or(0), 0, 0]
-        } else {
-            [API_PORT, 2379, 2380]
+        let record = &options.record;
+        let copy = CopyPorts::read(record.role, path);
+        // A server's settings have the usual ports also without a flag.
+        let is_given = |name| record.role != Role::Server || record.values.has(name);
+        let given_api = options.secure_port.filter(|_| is_given(key!("secure-port")));
+        let given_client = options.client_port.filter(|_| is_given(key!("client-port")));
+        let ([api, client, peer], [secure_port, client_port]) = match copy.own_port(given_api) {
+            Some(api) => ([api, 0, 0], [given_api, given_client]),
+            None => ([API_PORT, 2379, 2380], [options.secure_port, options.client_port]),
         };
         let port = |flag, purpose, given, default| Port { flag, purpose, given, default };
-        let mut ports = vec![port("--secure-port", "the API", options.secure_port, api)];
+        let mut ports = vec![port("--secure-port", "the API", secure_port, api)];
         if !options.no_etcd_listener && !options.etcd.is_external() {
-            ports.push(port("--client-port", "the store", options.client_port, client));
+            ports.push(port("--client-port", "the store", client_port, client));
             ports.push(port("--peer-port", "the store's peer port", options.peer_port, peer));
         }
         let insecure = options.insecure.bind().await?;
@@ -97,23 +95,7 @@ impl Listeners {
             peer: etcd.as_ref().map(|etcd| local_url(&etcd.peer)).transpose()?,
         };
         let port = apiserver.local_addr()?.port();
-        let has_left_port = originals_port != Some(port) && data_dir::last_port(path) != Some(port);
-        if let Some(original) = &original
-            && has_left_port
-            && options.secure_port.is_none()
-        {
-            notes.push(format!(
-                "this copy leaves the ports of {} to that cluster; to take its place, set --secure-port and \
-                 --client-port",
-                original.display()
-            ));
-        }
-        if let Some(original) = original.filter(|_| originals_port == Some(port)) {
-            notes.push(format!(
-                "this copy answers the clients of {}, which also has port {port}; choose another with --secure-port",
-                original.display()
-            ));
-        }
+        notes.extend(copy.note(port));
         Ok(Self { apiserver: Some(apiserver), port, urls, kubelet, insecure, etcd, notes })
     }
 }

@@ -1,0 +1,98 @@
+//! Decides whether a copied or restored directory leaves the usual ports to its originals.
+
+use std::path::Path;
+
+use local::data_dir;
+use local::data_dir::lineage::{self, API_PORT, Original};
+use run_process::inside;
+use settings::Role;
+
+/// The facts that decide on the ports of a start.
+pub struct CopyPorts {
+    originals: Vec<Original>,
+    /// Until the first start of a copy, this is its original's port.
+    last_port: Option<u16>,
+    is_server: bool,
+    has_other_servers: bool,
+}
+
+impl CopyPorts {
+    pub fn read(role: Role, path: &Path) -> Self {
+        // The ports of an isolated node are not the machine's.
+        let originals = if inside::is_inside() { Vec::new() } else { lineage::originals(path) };
+        Self {
+            last_port: originals.first().and_then(|_| data_dir::last_port(path)),
+            is_server: role == Role::Server,
+            has_other_servers: lineage::has_other_servers(path),
+            originals,
+        }
+    }
+
+    /// The default port of the API, 0 for a free one. `None` if the usual ports apply, because the directory has no
+    /// original here or takes its place. `given` is the value of `--secure-port`.
+    pub fn own_port(&self, given: Option<u16>) -> Option<u16> {
+        // The copy of one of several servers is the same member, so its writes reach the original's cluster.
+        let is_same_member = self.has_other_servers && self.owner(self.last_port).is_some();
+        let is_beside = self.originals.iter().any(|original| original.is_on_this_host);
+        if !is_beside || is_same_member || self.owner(given).is_some() {
+            return None;
+        }
+        if self.is_server && self.owner(Some(API_PORT)).is_none() {
+            return Some(API_PORT);
+        }
+        let is_own = |port: &u16| *port != API_PORT && self.owner(Some(*port)).is_none();
+        Some(self.last_port.filter(is_own).unwrap_or(0))
+    }
+
+    /// The note for a start whose API has got `port`.
+    pub fn note(&self, port: u16) -> Option<String> {
+        if let Some(original) = self.owner(Some(port)) {
+            return Some(format!(
+                "this copy answers the clients of {}, which also has port {port}; remove that directory if the copy \
+                 replaces it, or else choose another port with --secure-port",
+                original.path.display()
+            ));
+        }
+        // Agents may be waiting for a server, so each of its starts tells.
+        let eldest = self.originals.iter().rfind(|original| original.is_on_this_host);
+        eldest.filter(|_| self.is_server).or(self.owner(self.last_port)).map(Original::advice)
+    }
+
+    fn owner(&self, port: Option<u16>) -> Option<&Original> {
+        self.originals.iter().find(|original| Some(original.port) == port)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_leaves_its_originals_port_unless_it_takes_its_place() {
+        // the original's port and if it is here, the last port, if there are other servers, the flag, the result
+        for (original, last_port, has_other_servers, given, expected) in [
+            (Some((6443, true)), 6443, false, None, Some(0)),
+            (Some((6443, true)), 40000, false, None, Some(40000)),
+            (Some((6443, true)), 40000, true, None, Some(40000)),
+            (Some((7000, true)), 7000, false, None, Some(6443)),
+            (Some((6443, true)), 40000, false, Some(6443), None),
+            (Some((6443, true)), 6443, true, None, None),
+            (Some((6443, false)), 6443, false, None, None),
+            (None, 40000, false, None, None),
+        ] {
+            let found = original.map(|(port, is_on_this_host)| Original {
+                path: "a".into(),
+                port,
+                is_on_this_host,
+            });
+            let ports = CopyPorts {
+                originals: found.into_iter().collect(),
+                last_port: Some(last_port),
+                is_server: true,
+                has_other_servers,
+            };
+            assert_eq!(ports.own_port(given), expected, "{original:?} {last_port} {given:?}");
+            assert_eq!(ports.note(expected.unwrap_or(API_PORT)).is_some(), original.is_some());
+        }
+    }
+}
