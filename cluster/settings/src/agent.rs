@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use crate::cluster::node_marks::NODE_TAINTS;
 use crate::declaration::Declared;
 use crate::flags::node_name;
 use crate::kinds::Directory;
@@ -56,7 +55,7 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
             flag.long(key!("node-name").name()).alias("hostname-override").value_parser(node_name)
         }
         key if key == key!("register-with-taints") => {
-            flag.long(NODE_TAINTS.name()).alias("register-with-taints").visible_alias("node-taint")
+            flag.long(key!("node-taints").name()).alias("register-with-taints").visible_alias("node-taint")
         }
         key if key == key!("node-labels") => flag.visible_alias("node-label"),
         key if key == key!("node-ip") => flag.visible_alias("advertise-address"),

@@ -20,10 +20,11 @@ pub struct ControllerSettings {
     /// [default: 10.244.0.0/16, or the next that is free here; none for the controllers alone]
     #[arg(long, alias = "pod-network-cidr", value_name = "CIDR")]
     #[setting(topic = Network)]
+    #[setting(file = One("networking.podSubnet"), ignored_in_tests, no_export_flag)]
     pub cluster_cidr: Option<PodRanges>,
     /// Prefix length of each node's part of the IPv4 range [default: 24]
     #[arg(long, alias = "node-cidr-mask-size-ipv4", value_name = "N", requires = "cluster_cidr")]
-    #[setting(topic = Network)]
+    #[setting(topic = Network, ignored_in_tests)]
     pub node_cidr_mask_size: Option<u8>,
     /// Maximum lifetime of certificates requested through the API
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]

@@ -12,7 +12,7 @@ const ENVTEST_VARIABLE: &str = "ENVTEST_K8S_VERSION";
 pub struct KubernetesVersion {
     /// Act as this version of Kubernetes, which may be up to three older than the newest [default: the newest]
     #[arg(long, alias = "emulated-version", value_name = "1.MINOR")]
-    #[setting(scope = EachNode, topic = Cluster, effect = Lasting)]
+    #[setting(scope = EachNode, topic = Cluster, effect = Lasting, no_export_flag)]
     pub kubernetes_version: Option<Minor>,
 }
 

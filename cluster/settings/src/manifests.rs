@@ -37,6 +37,7 @@ pub struct Manifests {
     /// Apply a manifest, or all in a directory, at each start and before the cluster is ready; may be repeated
     #[arg(long, value_name = "FILE|DIR")]
     #[setting(scope = Machine, topic = Nodes, common(Up, Test), adds_to_file)]
+    #[setting(file = Each("manifests"))]
     apply: Vec<Input>,
 }
 

@@ -35,7 +35,9 @@ impl<'a> Key<'a> {
     }
 
     /// Wraps a name that is known only at run time, because a user or a record gave it. It may name no setting.
-    pub const fn unchecked(name: &'a str) -> Self {
+    ///
+    /// The function is not `const`, so that a constant has to use [`key!`].
+    pub fn unchecked(name: &'a str) -> Self {
         Self(name)
     }
 

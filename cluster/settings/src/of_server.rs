@@ -120,7 +120,7 @@ pub fn recipient(text: &str) -> Result<age::x25519::Recipient, &'static str> {
 pub struct VolumesPlace {
     /// Keep local volumes in this directory; <data-dir>/volumes becomes a link to it
     #[arg(long, value_name = "DIR")]
-    #[setting(scope = EachNode, topic = Nodes, effect = Lasting)]
+    #[setting(scope = EachNode, topic = Nodes, effect = Lasting, no_export_flag)]
     volumes_dir: Option<Directory>,
 }
 

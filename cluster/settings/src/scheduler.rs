@@ -10,7 +10,7 @@ use crate::kinds::Input;
 pub struct SchedulerSettings {
     /// A KubeSchedulerConfiguration, with profiles, the weights of plugins and extenders
     #[arg(long, value_name = "FILE")]
-    #[setting(scope = EachNode, topic = ControlPlane)]
+    #[setting(scope = EachNode, topic = ControlPlane, file = One("scheduler.configFile"))]
     scheduler_config: Option<Input>,
 }
 

@@ -46,7 +46,7 @@ impl ServerSettings {
 pub struct ServerFlags {
     /// Any server of the cluster to join; without it, the first start creates a cluster
     #[arg(long, value_name = "URL", value_parser = server_url)]
-    #[setting(topic = Cluster, common(Server), effect = OneStart)]
+    #[setting(topic = Cluster, common(Server), effect = OneStart, no_export_flag)]
     pub server: Option<String>,
     #[command(flatten)]
     pub token: TokenFlags,

@@ -1,40 +1,16 @@
 //! The settings of `coracle run` and `coracle test-cluster`, and the verdict on those of other roles in a shared file.
 //!
-//! A setting that is neither a field here nor in a list is refused, so a new one cannot be ignored by mistake.
+//! A setting that is neither a field here nor marked `ignored_in_tests` is refused, so none is ignored by mistake.
 
 use local::exit::Usage;
 
 use crate::api::ApiSettings;
 use crate::cluster::PartOptions;
 use crate::cluster::kept_ranges::RangeOption;
-use crate::declaration::Declared;
+use crate::declaration::{Declared, outlines};
 use crate::flags::declares;
 use crate::manifests::Manifests;
-use crate::{Key, OfRole, Record, Role, key, keys};
-
-/// Settings that mean nothing to hollow pods, on loopback, with a store in memory.
-///
-/// Their fields cannot say so: a build without nodes lacks the fields, and reads the same files.
-#[rustfmt::skip]
-pub(crate) const IGNORED: &[Key] = &keys![
-    "advertise-address", "bgp-password-file", "bind-address", "ca-lifetime", "cert-lifetime", "cgroup-driver",
-    "client-port", "cluster-cidr", "cluster-dns", "cluster-domain", "cni-bin-dir", "cni-conf-dir", "cni-watch-dir",
-    "container-log-max-files", "container-log-max-size", "container-logs-dir", "container-runtime-endpoint",
-    "controller-manager-bind-address", "cri-cni-bin-dir", "cri-cni-conf-dir", "data-dir",
-    "disable-default-registry-endpoint", "enable-system-log-handler", "encrypt-secrets",
-    "encryption-provider-config", "encryption-provider-config-automatic-reload", "ephemeral", "event-burst",
-    "event-qps", "fail-swap-on", "flannel-iface", "gateway", "gateway-definitions", "gateway-port", "image",
-    "image-credential-provider-bin-dir", "image-credential-provider-config", "image-gc-high-threshold",
-    "image-gc-low-threshold", "image-service-endpoint", "ingress", "ingress-http-port", "ingress-https-port",
-    "insecure-registry", "key-algorithm", "kube-proxy-arg", "load-balancer-on-nodes", "load-balancer-pool",
-    "memory", "metrics-allow-from", "minimum-image-ttl-duration", "mount", "no-etcd-listener", "no-firewall-rules",
-    "no-proxy", "node-cidr-mask-size", "node-external-ip", "node-ip", "oci-runtime", "peer-port", "pinned-images",
-    "pod-logs-dir", "pod-max-pids", "private-registry", "protect-kernel-defaults", "publish", "quota-backend-bytes",
-    "registry", "registry-hosts-dir", "registry-mirror", "registry-port", "resolv-conf", "scheduler-bind-address",
-    "seccomp-default", "secure-port", "shutdown-grace-period", "shutdown-grace-period-by-pod-priority",
-    "shutdown-grace-period-critical-pods", "streaming-connection-idle-timeout", "subnet-file", "swap-behavior",
-    "tls-cipher-suites", "tls-min-version", "tls-san", "volume-bin-max-age",
-];
+use crate::{Key, OfRole, Record, Role, key};
 
 /// Values that ask for what a test cluster does anyway.
 const AGREED: [(Key, &str); 7] = [
@@ -111,9 +87,18 @@ fn for_tests(flag: clap::Arg) -> clap::Arg {
     match Key::from_flag(&flag) {
         key if key == key!("config") => flag.help(CONFIG),
         key if key == key!("service-cluster-ip-range") => flag.help(RANGES),
-        key if IGNORED.contains(&key) => flag.hide(true),
+        key if is_ignored(key) => flag.hide(true),
         _ => flag,
     }
+}
+
+/// The settings that mean nothing to hollow pods, on loopback, with a store in memory.
+pub(crate) fn ignored() -> impl Iterator<Item = Key<'static>> {
+    outlines().iter().filter(|setting| setting.is_ignored_in_tests).map(|setting| setting.key())
+}
+
+fn is_ignored(key: Key) -> bool {
+    ignored().any(|other| other == key)
 }
 
 fn needs_cluster(key: Key) -> bool {
@@ -126,7 +111,7 @@ pub(crate) fn is_agreed(key: Key, value: &str) -> bool {
 
 /// True if the setting gets the warning. `level` is the value of `--level`.
 pub(crate) fn has_no_effect(key: Key, value: &str, level: Option<&str>) -> bool {
-    IGNORED.contains(&key)
+    is_ignored(key)
         || key == key!("runtime") && matches!(value, "containers" | "cri")
         || level.is_some_and(|level| level != "cluster") && needs_cluster(key)
 }
@@ -139,7 +124,7 @@ mod tests {
     #[test]
     fn each_setting_of_a_server_is_honoured_moot_or_meant_to_be_refused() {
         let (server, own) = (Role::Server.command(), Role::Test.command());
-        assert_eq!(IGNORED.iter().find(|key| find(&server, key.name()).is_none()), None);
+        assert_eq!(ignored().find(|key| find(&server, key.name()).is_none()), None);
         let mut refused = Vec::from_iter(server.get_arguments().filter_map(clap::Arg::get_long));
         refused.retain(|name| !crate::cluster_file::k3s::is_spelling(name));
         refused.retain(|name| {

@@ -15,7 +15,7 @@ pub struct TokenFlags {
     pub token: Option<Secret>,
     /// File with the token, which keeps it out of the process list
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
-    #[setting(common(Server, Agent))]
+    #[setting(common(Server, Agent), no_export_flag)]
     pub token_file: Option<Input>,
 }
 

@@ -110,7 +110,7 @@ fn node_flags(config: &Configuration) -> Flags {
         let [key, value, effect] = ["key", "value", "effect"].map(|field| text(taint, field));
         flags.add(
             "nodeRegistration.taints",
-            settings::cluster::node_marks::NODE_TAINTS,
+            key!("node-taints"),
             &format!("{key}={value}:{effect}"),
         );
     }

@@ -33,19 +33,19 @@ pub struct Arguments {
     #[arg(conflicts_with_all = ["repository", "keep", "every"])]
     file: Option<PathBuf>,
     #[command(flatten)]
-    choice: ClusterChoice,
+    pub(crate) choice: ClusterChoice,
     #[command(flatten)]
     extras: Extras,
     #[command(flatten)]
     recipients: RecipientFlags,
     #[command(flatten)]
-    location: Location,
+    pub(crate) location: Location,
     /// Afterwards remove all but the N latest backups of this cluster; those of its copies stay
     #[arg(long, value_name = "N", requires = "repository")]
     keep: Option<NonZeroUsize>,
     /// Back up at this interval until stopped, counted from the cluster's latest backup in the repository
     #[arg(long, value_name = "DURATION", requires = "repository", value_parser = crate::command::duration)]
-    every: Option<Duration>,
+    pub(crate) every: Option<Duration>,
 }
 
 #[derive(Debug, clap::Subcommand)]

@@ -43,8 +43,8 @@ struct Collector<'a> {
     found: Inputs,
 }
 
-/// The name under which a backup holds the variables of a service, as if a setting named their file.
-const SERVICE_VARIABLES: Key = Key::unchecked("service");
+/// The folder in which a backup holds the variables of a service, whose file no setting names.
+const SERVICE_FOLDER: &str = "service";
 
 /// Copies the inputs into `target`, and makes `record` name the copies.
 pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> Inputs {
@@ -66,7 +66,7 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> Inputs {
                 .gaps
                 .extend((input.kind != Kind::OptionalInput).then(|| format!("{flag} is gone")));
         } else if path != Path::new("/dev/null") {
-            match collector.hold_for(setting, path) {
+            match collector.hold_for(Some(setting), path) {
                 // People go on putting files into the folder itself, and a cluster starts without it.
                 Ok(copy) if setting == key!("manifests") => {
                     collector.found.of_host.push((copy, path.clone()))
@@ -95,19 +95,19 @@ impl Collector<'_> {
                 .is_ok_and(|part| part.check(named.runtime()).is_ok())
         };
         let registries = (!record.values.has(key!("private-registry")))
-            .then(|| (key!("private-registry"), DEFAULT_REGISTRIES.into()));
+            .then(|| (Some(key!("private-registry")), DEFAULT_REGISTRIES.into()));
         let usual = (self.data_dir == Path::new(data_dir::OF_ROOT)).then(|| record.role.name());
         let service = Service::of_directory(self.data_dir).or(usual.map(Service::of_system));
-        let variables = service.map(|service| (SERVICE_VARIABLES, service.file("env")));
+        let variables = service.map(|service| (None, service.file("env")));
         for (setting, path) in
             registries.into_iter().chain(variables).filter(|(_, path)| path.exists())
         {
-            match self.hold_for(setting, &path) {
-                Ok(copy) if named.values.has(setting) && is_used() => {
+            match (self.hold_for(setting, &path), setting) {
+                (Ok(copy), Some(setting)) if is_used() => {
                     record.values.set(setting, Kind::Input, self.data_dir.join(copy).display());
                 }
-                Ok(copy) => self.found.of_host.push((copy, path)),
-                Err(error) => eprintln!(
+                (Ok(copy), _) => self.found.of_host.push((copy, path)),
+                (Err(error), _) => eprintln!(
                     "note: the backup lacks {}: {}",
                     path.display(),
                     local::output::error_text(&error)
@@ -116,9 +116,11 @@ impl Collector<'_> {
         }
     }
 
-    fn hold_for(&mut self, setting: Key, path: &Path) -> anyhow::Result<PathBuf> {
-        (self.setting, self.depth) = (setting.to_string(), 0);
-        self.hold(path, Dialect::of_setting(setting), files::parent(path))
+    /// `setting` is `None` for the variables of a service.
+    fn hold_for(&mut self, setting: Option<Key>, path: &Path) -> anyhow::Result<PathBuf> {
+        self.setting = setting.map_or(SERVICE_FOLDER, Key::name).to_owned();
+        self.depth = 0;
+        self.hold(path, setting.and_then(Dialect::of_setting), files::parent(path))
     }
 
     /// Returns the copy's place. Relative paths in the file begin in `base`.

@@ -7,22 +7,16 @@ use local::choice::{ClusterChoice, Intent, Places, Reason};
 use local::command_line::{CommandLine, flag_name};
 use local::systemd::{self, Manager};
 use settings::cluster_file::Resolved;
+use settings::flags::declares;
 use settings::kinds::Kind;
 use settings::kubelet::upstream;
-use settings::{Key, Role, Values, cluster_file, key};
+use settings::{Role, Values, cluster_file, key};
 
 use super::Install;
-use crate::Host;
+use crate::{Host, backup};
 
 /// The variables by which a user's clusters have their places.
 const PLACE_VARIABLES: [&str; 2] = ["XDG_DATA_HOME", "CORACLE_CLUSTERS_DIR"];
-
-// Flags of `up` and `backup` that are no settings of a cluster.
-const CLUSTER: Key = Key::unchecked("cluster");
-const EVERY: Key = Key::unchecked("every");
-const REPOSITORY: Key = Key::unchecked("repository");
-const S3_ENDPOINT: Key = Key::unchecked("s3-endpoint");
-const S3_CREDENTIALS_FILE: Key = Key::unchecked("s3-credentials-file");
 
 pub struct Job {
     pub line: CommandLine,
@@ -53,8 +47,14 @@ impl Job {
         warning.iter().for_each(|warning| eprintln!("warning: {warning}"));
         let command = Role::named(role).map_or_else(|| (host.command)(role), Role::command);
         let mut values = host.read(&command, &flags)?;
+        let mut line = vec![role.to_owned()];
+        let mut repository = None;
         let mut resolved = match Role::named(role) {
-            Some(role) => resolve(role, &mut values, install)?,
+            Some(role) => {
+                let resolved = resolve(role, &mut values, install)?;
+                line.extend(resolved.name.map(|name| format!("--cluster={name}")));
+                resolved.record.values
+            }
             None => {
                 let mut words = Vec::from_iter(flags.iter().map(Into::into));
                 if role == "kubelet" {
@@ -64,7 +64,10 @@ impl Job {
                 let parsed = command.clone().no_binary_name(true).try_get_matches_from(words);
                 parsed.map_err(local::exit::Usage::from)?;
                 if role == "backup" {
-                    settle_backup(&mut values, root)?;
+                    let arguments: backup::Arguments =
+                        values.part().map_err(local::exit::Usage::from)?;
+                    settle_backup(&arguments, &mut values, root)?;
+                    repository = arguments.location.directory();
                 }
                 values.clone()
             }
@@ -91,8 +94,9 @@ impl Job {
             "kubelet" => "/var/lib/kubelet".into(),
             _ => places(install)?.default_data_dir,
         };
+        line.extend(values.overriding_words());
         Ok(Self {
-            line: CommandLine([vec![role.to_owned()], values.overriding_words()].concat()),
+            line: CommandLine(line),
             token,
             data_dir: resolved
                 .get(key!("data-dir"))
@@ -102,10 +106,7 @@ impl Job {
                 Manager::System => Vec::new(),
                 Manager::User => PLACE_VARIABLES.into_iter().filter_map(assignment).collect(),
             },
-            repository: resolved
-                .get(REPOSITORY)
-                .filter(|place| place.starts_with('/'))
-                .map(PathBuf::from),
+            repository,
         })
     }
 }
@@ -144,13 +145,15 @@ fn fit_to_kind(resolved: &mut Resolved, install: &Install) -> anyhow::Result<()>
     }
 }
 
-/// Leaves in `values` what the unit keeps, and returns all settings that follow from that.
-fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result<Values> {
+/// Leaves in `values` what the unit keeps, and returns all settings that follow from that. The cluster keeps its
+/// name only if that chooses the data directory.
+fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result<Resolved> {
     let fit = |resolved: &mut _| fit_to_kind(resolved, install);
-    let (resolved, kept) = cluster_file::for_service(role, values.clone(), Path::new("."), fit)?;
+    let (mut resolved, kept) =
+        cluster_file::for_service(role, values.clone(), Path::new("."), fit)?;
     *values = kept;
     resolved.warn();
-    let mut record = resolved.record;
+    let record = &mut resolved.record;
     ensure!(!record.is_temporary(), "a service keeps its data; leave out --ephemeral and --memory");
     // A host that is only prepared may get its files, and root, later.
     if role == Role::Up || install.starts() {
@@ -161,30 +164,29 @@ fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result
     } else {
         record.settings::<settings::agent::AgentSettings>()?;
     }
-    if let Some(name) =
-        resolved.name.filter(|_| role == Role::Up && !record.values.has(key!("data-dir")))
-    {
+    if role != Role::Up || record.values.has(key!("data-dir")) {
+        resolved.name = None;
+    }
+    if let Some(name) = &resolved.name {
         record.values.set(
             key!("data-dir"),
             Kind::Directory,
-            places(install)?.named(&name).data_dir.display(),
+            places(install)?.named(name).data_dir.display(),
         );
-        values.set(CLUSTER, Kind::Plain, name);
     }
-    Ok(record.values)
+    Ok(resolved)
 }
 
 /// Names the chosen cluster: the service has neither this environment nor its context.
-fn settle_backup(values: &mut Values, root: Option<&Path>) -> anyhow::Result<()> {
-    ensure!(values.has(EVERY), "scheduled backups need --every");
-    if values.get(REPOSITORY).is_some_and(|place| place.starts_with("s3://")) {
-        for name in [S3_ENDPOINT, S3_CREDENTIALS_FILE] {
-            ensure!(values.has(name), "a service does not get this environment; add --{name}");
-        }
-    }
-    let cluster = values.take(CLUSTER).and_then(|mut names| names.pop());
-    let choice =
-        ClusterChoice { cluster, data_dir: values.get(key!("data-dir")).map(PathBuf::from) };
+fn settle_backup(
+    arguments: &backup::Arguments,
+    values: &mut Values,
+    root: Option<&Path>,
+) -> anyhow::Result<()> {
+    ensure!(arguments.every.is_some(), "scheduled backups need --every");
+    arguments.location.check_for_service()?;
+    values.retain(|key| key == key!("data-dir") || !declares::<ClusterChoice>(key.name()));
+    let choice = &arguments.choice;
     let chosen = match root {
         // The clusters of this host say nothing about an image of another.
         Some(_) => choice.named_or_default()?,
@@ -195,23 +197,4 @@ fn settle_backup(values: &mut Values, root: Option<&Path>) -> anyhow::Result<()>
     }
     chosen.announce();
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_unchecked_keys_are_flags_of_backup() {
-        let commands = <crate::Command as clap::Subcommand>::augment_subcommands(
-            clap::Command::new("coracle"),
-        );
-        let backup = commands.find_subcommand("backup").expect("a command");
-        for key in [CLUSTER, EVERY, REPOSITORY, S3_ENDPOINT, S3_CREDENTIALS_FILE] {
-            assert!(
-                backup.get_arguments().any(|flag| flag.get_long() == Some(key.name())),
-                "{key}"
-            );
-        }
-    }
 }

@@ -1,6 +1,6 @@
 //! The flags that name a repository.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::{Args, FromArgMatches};
@@ -28,6 +28,25 @@ impl Location {
 
     pub fn is_given(&self) -> bool {
         self.repository.is_some()
+    }
+
+    /// The repository, if it is given as an absolute path.
+    pub fn directory(&self) -> Option<PathBuf> {
+        self.repository.as_deref().map(PathBuf::from).filter(|path| path.is_absolute())
+    }
+
+    /// Refuses a bucket that a service could not reach with these flags.
+    pub fn check_for_service(&self) -> anyhow::Result<()> {
+        if self.repository.as_ref().is_some_and(|place| place.starts_with("s3://")) {
+            let given = [
+                ("--s3-endpoint", self.s3.s3_endpoint.is_some()),
+                ("--s3-credentials-file", self.s3.s3_credentials_file.is_some()),
+            ];
+            for (flag, is_given) in given {
+                anyhow::ensure!(is_given, "a service does not get this environment; add {flag}");
+            }
+        }
+        Ok(())
     }
 
     pub fn open(&self) -> anyhow::Result<Repository> {

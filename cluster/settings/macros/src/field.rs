@@ -65,7 +65,7 @@ fn expand_setting(
     Ok(Expansion { member: Some(member), reader })
 }
 
-/// What follows from the `Vec` or `Option` around a field's type.
+/// The arity and the reader of a field, which follow from the `Vec` or `Option` around its type.
 struct Shape<'a> {
     /// The type of one value.
     item: &'a Type,
@@ -116,6 +116,12 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
     let effect = setting.take("effect").unwrap_or(quote!(WhileGiven));
     let is_node_path = setting.take("node_path").unwrap_or(quote!(false));
     let adds_to_file = setting.take("adds_to_file").unwrap_or(quote!(false));
+    let agent_name = setting.take("agent_name").map_or(quote!(None), |name| quote!(Some(#name)));
+    let file = setting
+        .take("file")
+        .map_or(quote!(None), |form| quote!(Some(declaration::FileField::#form)));
+    let is_ignored_in_tests = setting.take("ignored_in_tests").unwrap_or(quote!(false));
+    let has_no_export_flag = setting.take("no_export_flag").unwrap_or(quote!(false));
     if let Some(unknown) = setting.iter().next() {
         return Err(Error::new_spanned(unknown, "a setting has no such property"));
     }
@@ -128,6 +134,10 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
         effect: declaration::Effect::#effect,
         is_node_path: #is_node_path,
         adds_to_file: #adds_to_file,
+        agent_name: #agent_name,
+        file: #file,
+        is_ignored_in_tests: #is_ignored_in_tests,
+        has_no_export_flag: #has_no_export_flag,
     })
 }
 

@@ -18,7 +18,7 @@ use crate::kubernetes_version::KubernetesVersion;
 pub struct ApiSettings {
     /// Range of the ports of Services of type NodePort
     #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
-    #[setting(topic = Network)]
+    #[setting(topic = Network, file = One("networking.nodePortRange"))]
     pub service_node_port_range: RangeInclusive<u16>,
     /// Interval at which old versions are removed from the store, 0 for never
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration_or_zero)]

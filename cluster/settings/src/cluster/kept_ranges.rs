@@ -28,6 +28,7 @@ pub struct RangeOption {
     /// [default: as at the last start, or 10.96.0.0/12 unless this host routes a part of it]
     #[arg(long, alias = "service-cidr", value_name = "CIDR[,CIDR]", value_parser = parse)]
     #[setting(scope = EachNode, topic = Network, effect = Lasting)]
+    #[setting(file = One("networking.serviceSubnet"), no_export_flag)]
     pub service_cluster_ip_range: Option<ServiceRanges>,
     #[arg(skip)]
     pub(super) kept: Option<ServiceRanges>,

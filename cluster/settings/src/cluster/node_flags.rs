@@ -16,12 +16,12 @@ pub struct NodeFlags {
     /// Forward a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
     /// repeated
     #[arg(long, value_name = "[IP:]HOSTPORT:NODEPORT[/udp][@NODE]", value_parser = published_port)]
-    #[setting(topic = Network, common(Up))]
+    #[setting(topic = Network, common(Up), file = Each("ports"), ignored_in_tests)]
     pub publish: Vec<PublishedPort>,
     /// Map hostPath volumes below NODEPATH to HOSTPATH, on all nodes or on NODE; may be repeated
     #[arg(long, value_name = "HOSTPATH:NODEPATH[:ro][@NODE]", value_parser = node_mount)]
     #[arg(value_hint = clap::ValueHint::AnyPath)]
-    #[setting(topic = Nodes)]
+    #[setting(topic = Nodes, file = Each("mounts"), ignored_in_tests)]
     pub mount: Vec<NodeMount>,
 }
 

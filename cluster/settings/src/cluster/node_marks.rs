@@ -9,11 +9,7 @@ use local::exit::Usage;
 use local::nodes::label;
 use serde_json::{Value, json};
 
-use crate::Key;
 use crate::declaration::Declared;
-
-/// The agent's name for the kubelet's `--register-with-taints`. A server takes it as an alias.
-pub const NODE_TAINTS: Key = Key::unchecked("node-taints");
 
 #[derive(Clone, Debug, Declared)]
 #[setting(scope = Machine, topic = Nodes)]
@@ -21,12 +17,12 @@ pub struct NodeMarks {
     /// Label for all nodes, or for the one with the number NODE, counted from 1; may be repeated
     #[arg(long, value_name = "KEY=VALUE[@NODE]", value_parser = node_label)]
     #[arg(visible_alias = "node-labels", value_delimiter = ',')]
-    #[setting(common(Server))]
+    #[setting(common(Server), no_export_flag)]
     pub node_label: Vec<NodeLabel>,
     /// Taint with which all nodes register, or the one with the number NODE; may be repeated
     #[arg(long, value_name = "KEY=VALUE:EFFECT[@NODE]", value_parser = node_taint)]
     #[arg(visible_alias = "node-taints", alias = "register-with-taints", value_delimiter = ',')]
-    #[setting(common(Server))]
+    #[setting(common(Server), no_export_flag)]
     pub node_taint: Vec<(Value, Option<u32>)>,
 }
 

@@ -33,6 +33,7 @@ pub struct Settings {
     /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     #[setting(scope = Machine, topic = Cluster, common(Up, Server), effect = Lasting)]
+    #[setting(ignored_in_tests, no_export_flag)]
     pub data_dir: Option<Directory>,
     /// Number of nodes. With more than one, pods are simulated unless you give --isolated or --runtime containers
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
@@ -42,14 +43,16 @@ pub struct Settings {
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     #[arg(value_parser = crate::flags::runtime)]
     #[setting(scope = EachNode, topic = Runtime, common(Up, Server), value_aliases("simulated"))]
+    #[setting(file = One("runtime"), no_export_flag)]
     pub runtime: RuntimeKind,
     /// Name of this host's node [default: that of the first start, or this host's]
     #[arg(long, alias = "hostname-override", value_name = "NAME", value_parser = crate::flags::node_name)]
-    #[setting(scope = EachNode, topic = Nodes, common(Server), effect = Lasting)]
+    #[setting(scope = EachNode, topic = Nodes, common(Server), effect = Lasting, no_export_flag)]
     pub node_name: Option<String>,
     /// Address at which other hosts reach this one [default: --bind-address, or that of the default route]
     #[arg(long, visible_alias = "node-ip", value_name = "IP", value_parser = crate::flags::unicast)]
     #[setting(scope = EachNode, topic = Listeners, common(Server))]
+    #[setting(ignored_in_tests, no_export_flag)]
     pub advertise_address: Option<IpAddr>,
     #[command(flatten)]
     pub isolation: super::isolation::IsolationOptions,
@@ -62,35 +65,38 @@ pub struct Settings {
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
+    #[setting(file = One("networking.bindAddress"), ignored_in_tests)]
     pub bind_address: IpAddr,
     /// Port of the Kubernetes API, 0 for a free one [default: 6443, or a free one if it is in use]
     #[arg(long, value_name = "P")]
     #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
+    #[setting(file = One("networking.apiServerPort"), ignored_in_tests, no_export_flag)]
     pub secure_port: Option<u16>,
     /// Port of the etcd API, 0 for a free one [default: 2379, or a free one if it is in use]
     #[arg(long, value_name = "P")]
-    #[setting(scope = Machine, topic = Listeners, common(Up))]
+    #[setting(scope = Machine, topic = Listeners, common(Up), ignored_in_tests)]
     pub client_port: Option<u16>,
     /// Port for other members of the store, 0 for a free one [default: 2380, or a free one if it is
     /// in use]
     #[arg(long, value_name = "P")]
-    #[setting(scope = Machine, topic = Listeners, common(Up))]
+    #[setting(scope = Machine, topic = Listeners, common(Up), ignored_in_tests)]
     pub peer_port: Option<u16>,
     /// Additional names and addresses in the API's certificate, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::flags::alternative_name)]
     #[setting(scope = EachNode, topic = Certificates, common(Server))]
+    #[setting(ignored_in_tests, no_export_flag)]
     pub tls_san: Vec<String>,
     /// Address of the controller manager's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_controller_manager")]
-    #[setting(scope = EachNode, topic = ControlPlane)]
+    #[setting(scope = EachNode, topic = ControlPlane, ignored_in_tests)]
     pub controller_manager_bind_address: Option<IpAddr>,
     /// Address of the scheduler's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_scheduler")]
-    #[setting(scope = EachNode, topic = ControlPlane)]
+    #[setting(scope = EachNode, topic = ControlPlane, ignored_in_tests)]
     pub scheduler_bind_address: Option<IpAddr>,
     /// Do not listen for etcd clients or peers
     #[arg(long)]
-    #[setting(scope = EachNode, topic = Store, common(Up))]
+    #[setting(scope = EachNode, topic = Store, common(Up), ignored_in_tests)]
     pub no_etcd_listener: bool,
     #[command(flatten)]
     pub etcd: EtcdOptions,
@@ -123,34 +129,34 @@ pub struct Settings {
     ///
     /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
     #[arg(long, value_name = "ALGORITHM", default_value = "ECDSA-P256", value_parser = certs::cluster::key_algorithm)]
-    #[setting(scope = EachNode, topic = Certificates)]
+    #[setting(scope = EachNode, topic = Certificates, ignored_in_tests)]
     pub key_algorithm: KeyAlgorithm,
     /// Lifetime of the cluster's own certificates; they are renewed after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
-    #[setting(scope = EachNode, topic = Certificates)]
+    #[setting(scope = EachNode, topic = Certificates, ignored_in_tests)]
     pub cert_lifetime: Duration,
     /// Lifetime of the cluster's certificate authorities; they are replaced after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = duration)]
-    #[setting(scope = EachNode, topic = Certificates)]
+    #[setting(scope = EachNode, topic = Certificates, ignored_in_tests)]
     pub ca_lifetime: Duration,
     /// Use a temporary data directory that is removed at exit
     #[arg(long, conflicts_with_all = ["data_dir", "memory"])]
-    #[setting(scope = Machine, topic = Store, common(Up), effect = OneStart)]
+    #[setting(scope = Machine, topic = Store, common(Up), effect = OneStart, ignored_in_tests)]
     pub ephemeral: bool,
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
-    #[setting(scope = EachNode, topic = Store, common(Up), effect = OneStart)]
+    #[setting(scope = EachNode, topic = Store, common(Up), effect = OneStart, ignored_in_tests)]
     pub memory: bool,
     /// Bytes that the store may use before the cluster is read-only, such as 8GiB, or -1 for no quota;
     /// give all servers the same [default: 2GiB]
     #[arg(long, value_name = "BYTES", allow_negative_numbers = true, value_parser = quota)]
-    #[setting(scope = EachNode, topic = Store)]
+    #[setting(scope = EachNode, topic = Store, ignored_in_tests)]
     pub quota_backend_bytes: Option<i64>,
     #[command(flatten)]
     pub api: ApiSettings,
     /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
     #[arg(long, conflicts_with = "encryption_provider_config")]
-    #[setting(scope = EachNode, topic = Admission)]
+    #[setting(scope = EachNode, topic = Admission, ignored_in_tests, no_export_flag)]
     pub encrypt_secrets: bool,
     #[arg(skip)]
     pub host: Host,

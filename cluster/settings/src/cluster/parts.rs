@@ -26,7 +26,7 @@ pub struct PartOptions {
     pub no_scheduler: bool,
     /// Do not provision volumes in the data directory, nor create the StorageClass `standard`
     #[arg(long)]
-    #[setting(topic = Nodes)]
+    #[setting(topic = Nodes, file = Unless("addons.localVolumes"), no_export_flag)]
     pub no_local_volumes: bool,
     #[command(flatten)]
     pub controllers: ControllerSettings,

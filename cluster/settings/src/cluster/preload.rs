@@ -30,7 +30,7 @@ pub struct PreloadOptions {
     pub no_helm_charts: bool,
     /// Load an image archive, or an image of Docker or Podman, on all nodes at each start; may be repeated
     #[arg(long, value_name = "ARCHIVE|NAME", value_parser = image)]
-    #[setting(topic = Images, common(Up), adds_to_file)]
+    #[setting(topic = Images, common(Up), adds_to_file, file = Each("images"), ignored_in_tests)]
     pub image: Vec<Image>,
 }
 

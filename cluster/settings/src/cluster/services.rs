@@ -15,42 +15,44 @@ use crate::kinds::Input;
 pub struct ServiceOptions {
     /// Leave Services to another proxy, such as an upstream kube-proxy
     #[arg(long)]
-    #[setting(scope = EachNode)]
+    #[setting(scope = EachNode, ignored_in_tests, no_export_flag)]
     pub no_proxy: bool,
     #[command(flatten)]
     pub proxy: crate::node::proxy_arguments::ProxyArguments,
     /// Free addresses of this host's network for LoadBalancer Services: CIDRs or FIRST-LAST, IPv4 or IPv6,
     /// separated by commas
     #[arg(long, value_name = "RANGES")]
-    #[setting(scope = EachNode)]
+    #[setting(scope = EachNode, file = One("addons.loadBalancerPool"), ignored_in_tests)]
     pub load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve LoadBalancer Services at the nodes' own addresses, as k3s does
     #[arg(long, conflicts_with = "load_balancer_pool")]
-    #[setting(scope = EachNode)]
+    #[setting(scope = EachNode, ignored_in_tests)]
     pub load_balancer_on_nodes: bool,
     /// Serve Ingress objects
     #[arg(long, group = "edge")]
     #[setting(scope = FirstNode, common(Up, Server))]
+    #[setting(file = One("addons.ingress"), ignored_in_tests)]
     pub ingress: bool,
     /// Serve Gateway API, and install its definitions unless the cluster has them
     #[arg(long, group = "edge")]
     #[setting(scope = FirstNode, common(Up, Server))]
+    #[setting(file = One("addons.gateway"), ignored_in_tests)]
     pub gateway: bool,
     /// Manifest with the definitions of Gateway API [default: those of its release 1.6.3, which are downloaded]
     #[arg(long, value_name = "FILE", requires = "gateway")]
-    #[setting(scope = Machine)]
+    #[setting(scope = Machine, file = One("addons.gatewayDefinitions"), ignored_in_tests)]
     pub gateway_definitions: Option<Input>,
     /// Further port of this host for the listeners of Gateways, beside 80 and 443; may be repeated
     #[arg(long, value_name = "P", requires = "gateway")]
-    #[setting(scope = Machine)]
+    #[setting(scope = Machine, file = Each("addons.gatewayPorts"), ignored_in_tests)]
     pub gateway_port: Vec<NonZeroU16>,
     /// Port of Ingresses and Gateways for HTTP [default: 80; if `up` cannot bind it, 8080 or a free one]
     #[arg(long, value_name = "P", requires = "edge")]
-    #[setting(scope = Machine)]
+    #[setting(scope = Machine, file = One("addons.ingressHTTPPort"), ignored_in_tests)]
     pub ingress_http_port: Option<NonZeroU16>,
     /// Port of Ingresses and Gateways for HTTPS [default: 443; if `up` cannot bind it, 8443 or a free one]
     #[arg(long, value_name = "P", requires = "edge")]
-    #[setting(scope = Machine)]
+    #[setting(scope = Machine, file = One("addons.ingressHTTPSPort"), ignored_in_tests)]
     pub ingress_https_port: Option<NonZeroU16>,
 }
 

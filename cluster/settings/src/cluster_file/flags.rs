@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::conventions::Conventions;
 use super::parts::Part;
-use crate::cluster::node_marks::NODE_TAINTS;
 use crate::flags::{canonical, find, name_and_value};
 use crate::kinds::{Kind, anchored};
 use crate::kubelet::config_file::read as read_file;
@@ -132,8 +131,7 @@ impl Flags {
         let Some(flag) = &flag else { return self.lack(field, name) };
         // The hosts of a cluster share a file, and each adds its own labels and taints.
         let is_of_host = matches!(self.role, Role::Server | Role::Agent)
-            && (key == NODE_TAINTS
-                || keys!["node-label", "node-labels", "node-taint"].contains(&key));
+            && keys!["node-label", "node-labels", "node-taint", "node-taints"].contains(&key);
         let adds_to_file = key.declaration().is_some_and(|setting| setting.adds_to_file);
         if !is_of_host && !adds_to_file && self.winners.is_decided(key) {
             return;

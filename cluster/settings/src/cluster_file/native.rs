@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::flags::Flags;
 use super::parts::Part;
+use crate::declaration::{FileField, outlines};
 use crate::{Key, key};
 
 pub const API_VERSION: &str = "coracle.io/v1alpha1";
@@ -30,49 +31,22 @@ pub(super) enum Shape {
 
 use Shape::{Arguments, Each, Head, Nodes, One, Pairs, Unless};
 
-/// The format of the file. A build without nodes reads all of it too, though it lacks most of these settings.
-pub(super) const FIELDS: &[(&str, Shape)] = &[
+/// The fields that stand for no single setting.
+const STRUCTURE: &[(&str, Shape)] = &[
     ("$schema", Head),
     ("apiVersion", Head),
     ("kind", Head),
     ("name", Head),
-    ("runtime", One(key!("runtime"))),
     ("nodes", Nodes),
-    ("ports", Each(key!("publish"))),
-    ("mounts", Each(key!("mount"))),
-    ("images", Each(key!("image"))),
-    ("manifests", Each(key!("apply"))),
-    ("addons.ingress", One(key!("ingress"))),
-    ("addons.ingressHTTPPort", One(key!("ingress-http-port"))),
-    ("addons.ingressHTTPSPort", One(key!("ingress-https-port"))),
-    ("addons.gateway", One(key!("gateway"))),
-    ("addons.gatewayDefinitions", One(key!("gateway-definitions"))),
-    ("addons.gatewayPorts", Each(key!("gateway-port"))),
-    ("addons.loadBalancerPool", One(key!("load-balancer-pool"))),
-    ("addons.localVolumes", Unless(key!("no-local-volumes"))),
-    ("registries.builtIn", One(key!("registry"))),
-    ("registries.builtInPort", One(key!("registry-port"))),
-    ("registries.configFile", One(key!("private-registry"))),
-    ("registries.hostsDir", One(key!("registry-hosts-dir"))),
-    ("registries.insecure", Each(key!("insecure-registry"))),
-    ("registries.mirrors", Pairs(key!("registry-mirror"))),
-    ("networking.apiServerPort", One(key!("secure-port"))),
-    ("networking.bindAddress", One(key!("bind-address"))),
-    ("networking.dnsAddress", One(key!("cluster-dns"))),
-    ("networking.dnsDomain", One(key!("cluster-domain"))),
-    ("networking.nodePortRange", One(key!("service-node-port-range"))),
-    ("networking.podSubnet", One(key!("cluster-cidr"))),
-    ("networking.serviceSubnet", One(key!("service-cluster-ip-range"))),
     ("apiServer.args", Arguments(Part::ApiServer)),
     ("controllerManager.args", Arguments(Part::Controllers)),
     ("kubelet.args", Arguments(Part::Kubelet)),
-    ("kubelet.configFile", One(key!("kubelet-config"))),
     ("proxy.args", Arguments(Part::Proxy)),
     ("scheduler.args", Arguments(Part::Scheduler)),
-    ("scheduler.configFile", One(key!("scheduler-config"))),
     ("flags", Shape::Flags),
 ];
 
+/// The fields of an entry in `nodes`.
 pub(super) const NODE_FIELDS: &[(&str, Shape)] = &[
     ("labels", Pairs(key!("node-label"))),
     ("mounts", Each(key!("mount"))),
@@ -80,14 +54,28 @@ pub(super) const NODE_FIELDS: &[(&str, Shape)] = &[
     ("taints", Each(key!("node-taint"))),
 ];
 
+/// All fields of the file, by their paths.
+pub(super) fn fields() -> Vec<(&'static str, Shape)> {
+    let declared = outlines().iter().filter_map(|setting| {
+        let key = setting.key();
+        Some(match setting.file? {
+            FileField::One(path) => (path, One(key)),
+            FileField::Each(path) => (path, Each(key)),
+            FileField::Unless(path) => (path, Unless(key)),
+            FileField::Pairs(path) => (path, Pairs(key)),
+        })
+    });
+    STRUCTURE.iter().copied().chain(declared).collect()
+}
+
 pub(super) fn translate(document: &Value, flags: &mut Flags) {
-    Reader { flags, fields: FIELDS, place: String::new(), suffix: String::new() }
+    Reader { flags, fields: &fields(), place: String::new(), suffix: String::new() }
         .section("", document);
 }
 
 struct Reader<'a> {
     flags: &'a mut Flags,
-    fields: &'static [(&'static str, Shape)],
+    fields: &'a [(&'static str, Shape)],
     /// The start of the paths of `fields` in the file.
     place: String,
     /// The ending of values that are for one node.

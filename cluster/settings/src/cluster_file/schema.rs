@@ -5,7 +5,7 @@ use std::num::NonZeroU16;
 use clap::{Arg, Command};
 use serde_json::{Value, json};
 
-use super::native::{API_VERSION, FIELDS, NODE_FIELDS, Shape};
+use super::native::{self, API_VERSION, NODE_FIELDS, Shape};
 use crate::declaration::{Arity, ValueType};
 use crate::kinds::is;
 use crate::role::Role;
@@ -15,7 +15,7 @@ use crate::{Key, keys};
 const DIGITS: &str = "^[+-]?[0-9]+$";
 
 pub fn schema() -> Value {
-    let mut schema = section(FIELDS, &Role::Server.command());
+    let mut schema = section(&native::fields(), &Role::Server.command());
     schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
     schema["title"] = json!("coracle.yaml");
     schema["description"] = json!("A cluster for --config. Paths are relative to the file.");

@@ -45,6 +45,7 @@ pub struct Sources {
 pub struct KubeletSources {
     /// A KubeletConfiguration; flags override it
     #[arg(long, value_name = "FILE")]
+    #[setting(file = One("kubelet.configFile"))]
     kubelet_config: Option<Input>,
     /// File with the kubelet's flags in KUBELET_*_ARGS, as kubeadm-flags.env; may be missing or repeated
     #[arg(long, value_name = "FILE")]
@@ -151,7 +152,7 @@ pub(super) fn read_sources(
             ));
         }
         // The parts' structs bring some along, which get the warning as they do in a file.
-        names.extend(crate::test_cluster::IGNORED);
+        names.extend(crate::test_cluster::ignored());
     }
     let env_files = given.take(key!("kubelet-env-file")).unwrap_or_default();
     #[cfg(feature = "node")]

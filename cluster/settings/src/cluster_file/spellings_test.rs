@@ -11,7 +11,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::json;
 
-use super::native::{FIELDS, Shape};
+use super::native::{self, Shape};
 use super::{for_service, resolve};
 use crate::kinds::{Kind, is};
 use crate::{Key, Record, Role, Values};
@@ -74,7 +74,7 @@ fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result
         });
         documents.push(json!({"flags": {name: filed}}));
     }
-    for (path, _) in FIELDS.iter().filter(
+    for (path, _) in native::fields().iter().filter(
         |(_, shape)| matches!(shape, Shape::One(own) | Shape::Each(own) if own.name() == name),
     ) {
         documents.push(path.rsplit('.').fold(json!(filed), |inner, key| json!({key: inner})));

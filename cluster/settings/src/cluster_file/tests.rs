@@ -6,7 +6,6 @@ use local::choice::{LocalCluster, Places};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::native::FIELDS;
 use crate::{Record, Role, key};
 
 const HEAD: &str = "apiVersion: coracle.io/v1alpha1\nkind: Cluster\n";
@@ -362,7 +361,7 @@ fn the_schema_has_every_field_and_setting_with_its_type() {
     let at = |path: &str| -> &Value {
         path.split('.').fold(&schema, |above, name| &above["properties"][name])
     };
-    for (path, _) in FIELDS {
+    for (path, _) in super::native::fields() {
         assert!(at(path).is_object(), "{path}");
     }
     for (path, expected) in [

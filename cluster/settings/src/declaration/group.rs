@@ -69,11 +69,20 @@ impl Group {
         })
     }
 
+    fn for_each(&self, visit: &mut dyn FnMut(&Declaration)) {
+        for member in self.members {
+            match member {
+                Member::Setting(setting) => visit(setting),
+                Member::Group(group) => group.for_each(visit),
+            }
+        }
+    }
+
     const fn find(&self, name: &[u8]) -> Option<&'static Declaration> {
         let mut members = self.members;
         while let [member, rest @ ..] = members {
             match member {
-                Member::Setting(setting) if are_equal(setting.name.as_bytes(), name) => {
+                Member::Setting(setting) if is_named(setting, name) => {
                     return Some(*setting);
                 }
                 Member::Setting(_) => {}
@@ -99,6 +108,18 @@ pub(crate) const fn find(name: &str) -> Option<&'static Declaration> {
         roots = rest;
     }
     None
+}
+
+/// Visits each declaration, once for each role that has it.
+pub(super) fn for_each(visit: &mut dyn FnMut(&Declaration)) {
+    for root in ROOTS {
+        root.for_each(visit);
+    }
+}
+
+const fn is_named(setting: &Declaration, name: &[u8]) -> bool {
+    are_equal(setting.name.as_bytes(), name)
+        || matches!(setting.agent_name, Some(other) if are_equal(other.as_bytes(), name))
 }
 
 /// A constant function cannot compare slices with `==`.

@@ -21,10 +21,15 @@
 //! | `opposite` | the switch that `=false` turns on, if leaving this one out does not mean "no" |
 //! | `node_path` | its path lies within an isolated node, so nothing of the machine is mounted for it |
 //! | `adds_to_file` | its flags add to a file's items, instead of replacing them |
+//! | `file` | its own field in `coracle.yaml`, such as `One("addons.ingress")`; see `FileField` |
+//! | `ignored_in_tests` | a test cluster warns that it has no effect, instead of refusing it |
+//! | `no_export_flag` | `coracle export` has it in another form than a flag, or does not need it |
+//! | `agent_name` | the name under which an agent records this flag of the kubelet, if no field has that name |
 
 mod flag;
 mod group;
 mod help;
+mod outline;
 mod setting;
 
 pub(crate) use settings_macros::Declared;
@@ -33,5 +38,6 @@ pub(crate) use self::flag::{FlagOption, list, optional, required};
 pub use self::group::{Declared, Group};
 pub(crate) use self::group::{Member, find};
 pub use self::help::{Page, Topic};
+pub(crate) use self::outline::{FileField, outlines};
 pub(crate) use self::setting::Arity;
 pub use self::setting::{Declaration, Effect, Scope, ValueType};

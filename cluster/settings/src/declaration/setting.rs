@@ -2,7 +2,7 @@
 
 use clap::builder::ValueParser;
 
-use super::{FlagOption, Page, Topic};
+use super::{FileField, FlagOption, Page, Topic};
 
 pub struct Declaration {
     /// The name of the field, which is clap's id of the flag.
@@ -19,6 +19,10 @@ pub struct Declaration {
     pub(crate) options: &'static [FlagOption],
     pub(crate) effect: Effect,
     pub(crate) adds_to_file: bool,
+    pub(crate) agent_name: Option<&'static str>,
+    pub(crate) file: Option<FileField>,
+    pub(crate) is_ignored_in_tests: bool,
+    pub has_no_export_flag: bool,
     pub scope: Scope,
     pub is_node_path: bool,
     pub topic: Topic,
@@ -35,7 +39,7 @@ pub enum Scope {
     EachNode,
 }
 
-/// How long a setting has an effect.
+/// The duration of a setting's effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// It serves one start, as a join token does. A restore leaves it out.

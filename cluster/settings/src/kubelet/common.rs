@@ -18,18 +18,20 @@ pub struct CommonOptions {
     /// Address of the DNS server that pods use [default: that of the Service kube-system/kube-dns]
     #[arg(long, value_name = "IP")]
     #[setting(scope = EachNode, topic = Network)]
+    #[setting(file = One("networking.dnsAddress"), ignored_in_tests)]
     pub cluster_dns: Option<IpAddr>,
     /// DNS domain of Services and pods [default: the cluster's, or cluster.local]
     #[arg(long, value_name = "NAME", value_parser = domain)]
     #[setting(scope = EachNode, topic = Network)]
+    #[setting(file = One("networking.dnsDomain"), ignored_in_tests, no_export_flag)]
     pub cluster_domain: Option<String>,
     /// Resolver configuration that pods inherit [default: the host's]
     #[arg(long, value_name = "FILE", value_parser = existing)]
-    #[setting(scope = EachNode, topic = Network)]
+    #[setting(scope = EachNode, topic = Network, ignored_in_tests)]
     pub resolv_conf: Option<Input>,
     /// Manifest, or directory of manifests, of static pods
     #[arg(long, value_name = "FILE|DIR", value_parser = |text: &str| std::path::absolute(text).map(OptionalInput))]
-    #[setting(scope = FirstNode, topic = Nodes)]
+    #[setting(scope = FirstNode, topic = Nodes, no_export_flag)]
     pub pod_manifest_path: Option<OptionalInput>,
     /// Further sysctls that pods may set, by name or by a prefix with *: net.core.somaxconn,kernel.msg*
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
@@ -37,7 +39,7 @@ pub struct CommonOptions {
     pub allowed_unsafe_sysctls: Vec<kubelet_lite::pod::sysctl::Pattern>,
     /// Time for which a released local volume is kept for `coracle undo`, 0 for none
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = crate::flags::age_or_zero)]
-    #[setting(scope = EachNode, topic = Nodes)]
+    #[setting(scope = EachNode, topic = Nodes, ignored_in_tests)]
     pub volume_bin_max_age: std::time::Duration,
     #[command(flatten)]
     pub resources: ResourceOptions,

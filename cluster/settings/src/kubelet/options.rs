@@ -44,7 +44,7 @@ pub struct Options {
     pub hostname_override: Option<String>,
     /// Address of the node [default: --address, or that of the default route]
     #[arg(long, value_name = "IP")]
-    #[setting(topic = Listeners, common(Agent, Kubelet))]
+    #[setting(topic = Listeners, common(Agent, Kubelet), ignored_in_tests)]
     pub node_ip: Option<IpAddr>,
     /// Leave Services and network policies to other programs, such as an upstream kube-proxy
     #[arg(long)]
@@ -80,7 +80,7 @@ pub struct Options {
     pub node_labels: Vec<(String, String)>,
     /// Taints to register the node with: key=value:effect, separated by commas
     #[arg(long, value_name = "TAINTS", value_delimiter = ',', value_parser = taint)]
-    #[setting(topic = Nodes, common(Agent))]
+    #[setting(topic = Nodes, common(Agent), agent_name = "node-taints")]
     pub register_with_taints: Vec<Value>,
     /// Renew the client certificate before it expires
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,

@@ -55,12 +55,15 @@ pub struct ResourceOptions {
     eviction_pressure_transition_period: Option<Duration>,
     /// Time by which a shutdown of the host is delayed to end the pods; needs systemd-logind
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
+    #[setting(ignored_in_tests)]
     shutdown_grace_period: Duration,
     /// Final share of --shutdown-grace-period, reserved for critical pods
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
+    #[setting(ignored_in_tests)]
     shutdown_grace_period_critical_pods: Duration,
     /// Shutdown grace periods in seconds by minimum pod priority, instead of the two flags above: 0=60,1000=10
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = stage, conflicts_with = "shutdown_grace_period")]
+    #[setting(ignored_in_tests)]
     shutdown_grace_period_by_pod_priority: Vec<(i32, u32)>,
 }
 

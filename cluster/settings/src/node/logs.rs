@@ -22,22 +22,25 @@ pub struct PodLogOptions {
     /// Directory of pods' log files; `none` keeps them in the data directory [default: /var/log/pods for
     /// root, else none]
     #[arg(long, value_name = "DIR", env = "CORACLE_POD_LOGS_DIR", value_parser = directory)]
-    #[setting(node_path)]
+    #[setting(node_path, ignored_in_tests)]
     pod_logs_dir: Option<Output>,
     /// Directory of the links to these files, or `none` [default: /var/log/containers for root, else none]
     #[arg(long, value_name = "DIR", value_parser = directory)]
-    #[setting(node_path)]
+    #[setting(node_path, ignored_in_tests)]
     container_logs_dir: Option<Output>,
     /// Size at which a container's log file is rotated
     #[arg(long, value_name = "SIZE", default_value = "10Mi", value_parser = file_bytes)]
+    #[setting(ignored_in_tests)]
     container_log_max_size: u64,
     /// Number of log files that a container keeps, at least 2
     #[arg(long, value_name = "N", default_value_t = LogLimits::default().files,
         value_parser = value_parser!(u16).range(i64::from(MIN_FILES)..=i64::from(MAX_FILES)))]
+    #[setting(ignored_in_tests)]
     container_log_max_files: u16,
     /// Serve the files of /var/log at the kubelet's /logs/
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
+    #[setting(ignored_in_tests)]
     enable_system_log_handler: bool,
 }
 

@@ -18,7 +18,7 @@ pub const CNI_CONFIGS: &str = "/etc/cni/net.d";
 pub struct NetworkOptions {
     /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = CNI_CONFIGS)]
-    #[setting(scope = EachNode, node_path)]
+    #[setting(scope = EachNode, node_path, ignored_in_tests, no_export_flag)]
     pub cni_conf_dir: Option<Directory>,
     /// Directories of CNI plugins, separated by commas
     #[arg(
@@ -28,31 +28,31 @@ pub struct NetworkOptions {
         default_value = "/opt/cni/bin,/usr/lib/cni",
         requires = "cni_conf_dir"
     )]
-    #[setting(scope = EachNode, node_path)]
+    #[setting(scope = EachNode, node_path, ignored_in_tests)]
     cni_bin_dir: Vec<Directory>,
     /// Use the built-in network until a plug-in's configuration appears in DIR, and then that
     #[arg(long, value_name = "DIR")]
-    #[setting(scope = EachNode, node_path)]
+    #[setting(scope = EachNode, node_path, ignored_in_tests, no_export_flag)]
     pub cni_watch_dir: Option<Directory>,
     /// Addresses at which the node is reached from outside of its NAT; WireGuard's peers use the first of IPv4
     #[arg(long, value_name = "IPS", value_delimiter = ',', value_parser = crate::flags::unicast)]
-    #[setting(scope = FirstNode)]
+    #[setting(scope = FirstNode, ignored_in_tests)]
     pub node_external_ip: Vec<IpAddr>,
     /// Interface for the pod network between hosts, and of the node's address [default: the one with that address]
     #[arg(long, value_name = "NAME")]
-    #[setting(scope = FirstNode)]
+    #[setting(scope = FirstNode, ignored_in_tests)]
     pub flannel_iface: Option<String>,
     /// File that records the node's pod CIDR once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
-    #[setting(scope = EachNode, node_path)]
+    #[setting(scope = EachNode, node_path, ignored_in_tests)]
     pub subnet_file: Output,
     /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
-    #[setting(scope = EachNode)]
+    #[setting(scope = EachNode, ignored_in_tests)]
     pub bgp_password_file: Option<Input>,
     /// Add no rules for pods to the firewalls of Docker, ufw, firewalld and others
     #[arg(long)]
-    #[setting(scope = EachNode)]
+    #[setting(scope = EachNode, ignored_in_tests)]
     pub no_firewall_rules: bool,
 }
 

@@ -9,7 +9,7 @@ use crate::declaration::Declared;
 pub struct ProxyArguments {
     /// A flag of `coracle proxy` for the built-in proxy, which overrides the ConfigMap kube-proxy; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = setting, allow_hyphen_values = true, conflicts_with = "no_proxy")]
-    #[setting(scope = EachNode, topic = Network, adds_to_file)]
+    #[setting(scope = EachNode, topic = Network, adds_to_file, ignored_in_tests)]
     kube_proxy_arg: Vec<(usize, String)>,
 }
 

@@ -13,25 +13,32 @@ use crate::kinds::{Directory, Input, OptionalInput, owned};
 pub struct RegistryOptions {
     /// Mirrors, TLS and credentials of registries, in k3s's format [default: /etc/rancher/k3s/registries.yaml]
     #[arg(long, value_name = "FILE")]
+    #[setting(file = One("registries.configFile"), ignored_in_tests)]
     private_registry: Option<Input>,
     /// A mirror to try before a registry, such as docker.io=https://mirror.gcr.io; may be repeated
     #[arg(long, value_name = "REGISTRY=URL", value_parser = mirror)]
+    #[setting(file = Pairs("registries.mirrors"), ignored_in_tests)]
     registry_mirror: Vec<(String, String)>,
     /// Never fall back from a registry's mirrors to the registry, as on an air-gapped host
     #[arg(long)]
+    #[setting(ignored_in_tests)]
     disable_default_registry_endpoint: bool,
     /// Directory with HOST/hosts.toml, in containerd's format [default: /etc/containerd/certs.d, /etc/docker/certs.d]
     #[arg(long, value_name = "DIR")]
+    #[setting(file = One("registries.hostsDir"), ignored_in_tests)]
     registry_hosts_dir: Option<OptionalInput>,
     /// Registries that are not verified and may use plain HTTP, separated by commas
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host)]
+    #[setting(file = Each("registries.insecure"), ignored_in_tests)]
     insecure_registry: Vec<String>,
     /// CredentialProviderConfig, or a directory of them
     #[arg(long, value_name = "FILE", value_parser = providers,
         requires = "image_credential_provider_bin_dir")]
+    #[setting(ignored_in_tests)]
     image_credential_provider_config: Option<ProviderConfig>,
     /// Directory of the credential providers' programs
     #[arg(long, value_name = "DIR", requires = "image_credential_provider_config")]
+    #[setting(ignored_in_tests)]
     image_credential_provider_bin_dir: Option<Directory>,
 }
 

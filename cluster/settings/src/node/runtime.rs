@@ -24,57 +24,57 @@ const LIMITED_SWAP: &str = "LimitedSwap";
 pub struct RuntimeOptions {
     /// Socket of a CRI runtime; implies --runtime cri [default: unix:///run/containerd/containerd.sock]
     #[arg(long, value_name = "URL", value_parser = |text: &str| socket(text).map(Socket))]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     pub container_runtime_endpoint: Option<Socket>,
     /// Socket of the CRI image service, if it is separate
     #[arg(long, value_name = "URL", value_parser = |text: &str| socket(text).map(Socket))]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     pub image_service_endpoint: Option<Socket>,
     /// cgroup driver of a CRI runtime that does not report its own
     #[arg(long, value_name = "NAME", default_value = "cgroupfs", value_parser = ["cgroupfs", "systemd"])]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     pub cgroup_driver: String,
     /// A CRI runtime's CNI configurations, where the built-in network is added [default: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", conflicts_with = "cni_conf_dir")]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     pub cri_cni_conf_dir: Option<Directory>,
     /// A CRI runtime's CNI plugin directory, where this program is linked [default: /opt/cni/bin, /usr/lib/cni]
     #[arg(long, value_name = "DIR", conflicts_with = "cni_conf_dir")]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     pub cri_cni_bin_dir: Option<Directory>,
     /// Start containers with runc or crun: all, or those of a RuntimeClass handler; may be repeated
     #[arg(long, value_name = "[HANDLER=]PROGRAM", value_parser = handler)]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     oci_runtime: Vec<(String, PathBuf)>,
     /// Give the seccomp profile RuntimeDefault to containers that name none
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", action = ArgAction::Set)]
-    #[setting(topic = Runtime)]
+    #[setting(topic = Runtime, ignored_in_tests)]
     pub seccomp_default: Option<bool>,
     /// Refuse to start on a host with swap
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = false, default_missing_value = "true", action = ArgAction::Set)]
-    #[setting(topic = Nodes)]
+    #[setting(topic = Nodes, ignored_in_tests)]
     fail_swap_on: bool,
     /// LimitedSwap lets Burstable pods swap in proportion to their memory requests
     #[arg(long, value_name = "NAME", default_value = "NoSwap", value_parser = ["NoSwap", LIMITED_SWAP])]
-    #[setting(topic = Nodes)]
+    #[setting(topic = Nodes, ignored_in_tests)]
     swap_behavior: String,
     /// Disk usage above which unused images are removed; 100 for never
     #[arg(long, value_name = "PERCENT", default_value_t = 85, value_parser = value_parser!(u64).range(..=100))]
-    #[setting(topic = Images)]
+    #[setting(topic = Images, ignored_in_tests)]
     image_gc_high_threshold: u64,
     /// Disk usage at which image garbage collection stops
     #[arg(long, value_name = "PERCENT", default_value_t = 80, value_parser = value_parser!(u64).range(..=100))]
-    #[setting(topic = Images)]
+    #[setting(topic = Images, ignored_in_tests)]
     image_gc_low_threshold: u64,
     /// Minimum time between an image's pull and its garbage collection
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::flags::duration)]
-    #[setting(topic = Images)]
+    #[setting(topic = Images, ignored_in_tests)]
     minimum_image_ttl_duration: Duration,
     /// Images that are never removed, separated by commas
     #[arg(long, value_name = "IMAGES", value_delimiter = ',', value_parser = image)]
-    #[setting(topic = Images)]
+    #[setting(topic = Images, ignored_in_tests)]
     pinned_images: Vec<String>,
     #[command(flatten)]
     pub logs: PodLogOptions,

@@ -25,14 +25,6 @@ use crate::moving::objects::Objects;
 pub const CLIENT_AUTHORITIES: &str = "client-ca.crt";
 const PKI: &str = "/etc/kubernetes/pki";
 const VERSION: &str = "kubeadm.k8s.io/v1beta4";
-/// The settings that the export has in another form, or that only tell how Coracle is started.
-#[rustfmt::skip]
-const CARRIED: &[Key] = &keys![
-    "advertise-address", "api-audiences", "cluster-cidr", "cluster-domain", "cni-conf-dir", "cni-watch-dir",
-    "data-dir", "encrypt-secrets", "encryption-provider-config", "kubernetes-version", "no-local-volumes",
-    "no-proxy", "node-label", "node-name", "node-taint", "pod-manifest-path", "runtime", "secure-port", "server",
-    "service-account-issuer", "service-cluster-ip-range", "tls-san", "token-file", "volumes-dir",
-];
 
 pub struct Configuration {
     pub text: String,
@@ -77,6 +69,11 @@ impl Program {
     }
 }
 
+/// False for a setting that the export has in another form, or that only tells how Coracle is started.
+fn needs_flag(key: Key) -> bool {
+    key.declaration().is_none_or(|setting| !setting.has_no_export_flag)
+}
+
 impl Configuration {
     pub fn of(
         record: &Record,
@@ -100,7 +97,7 @@ impl Configuration {
         });
         let ([mut api, mut controllers, mut scheduler, mut kubelet], mut left) =
             (<[Program; 4]>::default(), Vec::new());
-        for (key, kind, items) in values.entries().filter(|(key, ..)| !CARRIED.contains(key)) {
+        for (key, kind, items) in values.entries().filter(|(key, ..)| needs_flag(*key)) {
             let name = key.name();
             match key {
                 // kubeadm's probes and joins are anonymous.

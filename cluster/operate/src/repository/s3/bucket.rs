@@ -27,13 +27,13 @@ const MAX_PAGES: usize = 20_000;
 pub struct Options {
     /// URL of the S3 service, such as https://s3.eu-west-1.amazonaws.com
     #[arg(long, value_name = "URL", env = "AWS_ENDPOINT_URL")]
-    s3_endpoint: Option<String>,
+    pub s3_endpoint: Option<String>,
     /// Region of the bucket
     #[arg(long, value_name = "REGION", env = "AWS_REGION", default_value = "us-east-1")]
     s3_region: String,
     /// Access keys, as in ~/.aws/credentials [default: $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY]
     #[arg(long, value_name = "FILE", requires = "repository")]
-    s3_credentials_file: Option<PathBuf>,
+    pub s3_credentials_file: Option<PathBuf>,
     /// Profile in --s3-credentials-file
     #[arg(long, value_name = "NAME", default_value = "default", requires = "s3_credentials_file")]
     s3_profile: String,

@@ -45,12 +45,14 @@ pub struct AuthenticationOptions {
     authentication_token_webhook_cache_ttl: Duration,
     /// Issuer of service-account tokens; additional ones are accepted [default: https://kubernetes.default.svc]
     #[arg(long, value_name = "URL", hide_short_help = true, value_parser = NonEmptyStringValueParser::new())]
+    #[setting(no_export_flag)]
     service_account_issuer: Vec<String>,
     /// URL of the service-account public keys in the discovery document [default: at this server]
     #[arg(long, value_name = "URL", hide_short_help = true)]
     service_account_jwks_uri: Option<String>,
     /// Audiences of tokens for this API [default: the issuers]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', hide_short_help = true)]
+    #[setting(no_export_flag)]
     api_audiences: Vec<String>,
 }
 
