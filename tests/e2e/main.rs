@@ -77,6 +77,7 @@ mod test_clock;
 mod test_clusters;
 mod test_settings;
 mod unserved;
+mod validation;
 mod verbs;
 mod which_cluster;
 mod workloads;

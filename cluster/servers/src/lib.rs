@@ -10,6 +10,7 @@ mod agent_tokens;
 mod arguments;
 mod commands;
 mod duties;
+mod given_tokens;
 mod join;
 mod keys;
 mod life;
@@ -33,6 +34,7 @@ pub mod witness;
 
 pub use self::arguments::Arguments;
 pub use self::commands::{manage, run};
+pub use self::given_tokens::check_tokens;
 pub use self::keys::change_keys;
 pub use self::protocol::SHARED_FILES;
 pub use self::rotation::{Rotate, file_tokens};

@@ -14,6 +14,7 @@ use crate::documents::decode_all;
 use crate::kinds::Input;
 
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+pub const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// The ending of a file that hides the manifest whose name it extends.
 pub const SKIP: &str = "skip";
 /// The add-ons that k3s writes into its own folder. Their work is built in.
@@ -142,6 +143,11 @@ fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> 
         }
     }
     Ok(found)
+}
+
+/// The file that makes a directory a kustomization.
+pub fn kustomization(directory: &Path) -> Option<PathBuf> {
+    KUSTOMIZATIONS.iter().map(|name| directory.join(name)).find(|file| file.is_file())
 }
 
 /// True for an add-on in k3s's own folder.

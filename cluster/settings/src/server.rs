@@ -98,6 +98,11 @@ impl ServerFlags {
                 "{flag} is for a cluster of one process: use `coracle up`, or leave it out of the flags and the file"
             )));
         }
+        if let Some(vip) = self.vip.filter(|vip| up.advertise_address == Some(*vip)) {
+            return Err(Usage(format!(
+                "--vip {vip} is this host's own address; choose a free one"
+            )));
+        }
         let is_heard = |vip: IpAddr| {
             up.bind_address.is_unspecified() && (vip.is_ipv4() || up.bind_address.is_ipv6())
         };

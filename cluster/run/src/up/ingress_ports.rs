@@ -7,7 +7,6 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
 
-use base::order::Order;
 use network::handover::Sockets;
 use proxy::edge::{HTTP, HTTPS, NodePort};
 use run_data_plane::Legacy;
@@ -15,9 +14,7 @@ use run_process::endpoint::Address;
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 
-/// With the sockets of Gateways, they fit into the message to a data plane.
-const MAX_FURTHER_PORTS: usize = 32;
-/// The scheme of those ports.
+/// The scheme of the ports of `--gateway-port`.
 const FURTHER: &str = "tcp";
 
 pub struct IngressPorts {
@@ -47,16 +44,7 @@ impl IngressPorts {
         legacy: &mut Legacy,
     ) -> anyhow::Result<Self> {
         let (http, https) = (all.services.ingress_http_port, all.services.ingress_https_port);
-        let mut further = Vec::from_iter(all.services.gateway_port.iter().copied());
-        further.order();
-        further.dedup();
-        further.retain(|port| {
-            ![HTTP, HTTPS].contains(&port.get()) && ![http, https].contains(&Some(*port))
-        });
-        anyhow::ensure!(
-            further.len() <= MAX_FURTHER_PORTS,
-            "--gateway-port takes {MAX_FURTHER_PORTS} ports at most"
-        );
+        let further = all.services.further_ports()?;
         let further = further.into_iter().map(|port| Port {
             scheme: FURTHER,
             given: Some(port),

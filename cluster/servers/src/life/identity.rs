@@ -9,6 +9,7 @@ use run::up::directory::DataDir;
 use settings::server::ServerFlags;
 use store::Embedded;
 
+use crate::given_tokens::require_server_token;
 use crate::state::State;
 use crate::token::{SERVER_FILE, Token};
 
@@ -38,9 +39,7 @@ pub fn token(
 ) -> anyhow::Result<Option<Token>> {
     let (given, path) = (Token::of_flags(&flags.token)?, data_dir.path().join(SERVER_FILE));
     let kept = path.exists().then(|| Token::read(&path)).transpose()?;
-    if given.iter().chain(&kept).any(|token| token.bootstrap().is_some() || token.is_of_witness()) {
-        bail!(Usage("this is the token of an agent or a witness; a server needs the file server-token of another server".to_owned()));
-    }
+    given.iter().chain(&kept).try_for_each(require_server_token)?;
     let differs =
         given.as_ref().zip(kept.as_ref()).is_some_and(|(given, kept)| given.secret != kept.secret);
     let has_founded = Embedded::exists_in(&data_dir.store()) && !state.has_joined;

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
@@ -28,7 +28,6 @@ use run_process::host::signals::Signals;
 use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
 use settings::server::ServerFlags;
-use settings::token::TokenFlags;
 use store::Embedded;
 
 pub use self::identity::name;
@@ -74,11 +73,7 @@ impl<'a> Server<'a> {
     ) -> anyhow::Result<Self> {
         let state = State::read(data_dir.path())?;
         let token = identity::token(&flags, &state, data_dir)?;
-        let chosen = TokenFlags {
-            token: flags.agent_token.clone(),
-            token_file: flags.agent_token_file.clone(),
-        };
-        let agent_token = Token::of_flags(&chosen).context("--agent-token")?;
+        let agent_token = crate::given_tokens::agent_token(&flags)?;
         let vip_interface =
             flags.vip.map(|address| vip::interface(address, options.node_address())).transpose()?;
         let (member, duties) = Default::default();

@@ -77,7 +77,7 @@ impl EtcdOptions {
     }
 
     /// Certificates are read again for each connection.
-    fn tls(&self) -> Result<Option<ClientTls>, certs::Error> {
+    pub(crate) fn tls(&self) -> Result<Option<ClientTls>, certs::Error> {
         if !self.etcd_servers.iter().any(|url| url.starts_with("https:")) {
             return Ok(None);
         }

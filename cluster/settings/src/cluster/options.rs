@@ -266,13 +266,18 @@ impl Settings {
                 "{flag} is for the cluster's own store: leave it out with --etcd-servers"
             )));
         }
-        let ports = [
+        let mut ports = vec![
             ("--secure-port", self.secure_port),
             ("--insecure-port", Some(self.insecure.insecure_port)),
             ("--client-port", self.client_port),
             ("--peer-port", self.peer_port),
             ("--registry-port", self.local_registry.registry_port),
+            ("--ingress-http-port", self.services.ingress_http_port.map(u16::from)),
+            ("--ingress-https-port", self.services.ingress_https_port.map(u16::from)),
         ];
+        for port in self.services.further_ports()? {
+            ports.push(("--gateway-port", Some(port.get())));
+        }
         for (at, (name, port)) in ports.iter().enumerate() {
             for (other, taken) in &ports[..at] {
                 if let Some(port) = port.filter(|port| *port != 0 && Some(*port) == *taken) {

@@ -6,8 +6,10 @@ use container_runtime::image::Reference;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
+use super::{Settings, gateway_definitions};
 use crate::declaration::Declared;
 use crate::kinds::{OptionalInput, is_archive};
+use crate::manifests::Manifest;
 
 #[derive(Clone, Debug, Declared)]
 #[setting(scope = Machine)]
@@ -46,13 +48,27 @@ impl PreloadOptions {
     }
 
     /// Refuses an archive that is missing.
-    pub fn require_archives(&self) -> Result<(), Usage> {
+    fn require_archives(&self) -> Result<(), Usage> {
         self.image.iter().try_for_each(|image| match image {
             Image::Archive(path) => std::fs::metadata(path)
                 .map(drop)
                 .map_err(|error| Usage(format!("--image {}: {error}", path.display()))),
             Image::Name(_) => Ok(()),
         })
+    }
+}
+
+impl Settings {
+    /// Checks the files that a first start loads, and returns the objects of `--apply`.
+    pub fn read_preload(&self) -> anyhow::Result<Vec<Manifest>> {
+        self.preload.require_archives()?;
+        let manifests = self.preload.manifests.read()?;
+        if let Some(file) = self.services.gateway_definitions.as_deref()
+            && !gateway_definitions::is_among(&manifests)
+        {
+            gateway_definitions::read(file)?;
+        }
+        Ok(manifests)
     }
 }
 

@@ -2,12 +2,17 @@
 
 use std::num::NonZeroU16;
 
+use base::order::Order;
 use local::exit::Usage;
+use proxy::edge::{HTTP, HTTPS};
 use proxy::load_balancer;
 
 use super::Settings;
 use crate::declaration::Declared;
 use crate::kinds::Input;
+
+/// With the sockets of Gateways, so many ports fit into the message to a data plane.
+const MAX_FURTHER_PORTS: usize = 32;
 
 #[derive(Clone, Debug, Declared)]
 #[command(group = clap::ArgGroup::new("edge").multiple(true))]
@@ -60,6 +65,20 @@ impl ServiceOptions {
     /// True if the node runs the proxy of Ingresses and Gateways.
     pub fn has_edge(&self) -> bool {
         self.ingress || self.gateway
+    }
+
+    /// The ports of `--gateway-port` that need a listener beside those for HTTP and HTTPS.
+    pub fn further_ports(&self) -> Result<Vec<NonZeroU16>, Usage> {
+        let given = [self.ingress_http_port, self.ingress_https_port];
+        let mut further = self.gateway_port.clone();
+        further.order();
+        further.dedup();
+        further
+            .retain(|port| ![HTTP, HTTPS].contains(&port.get()) && !given.contains(&Some(*port)));
+        if further.len() > MAX_FURTHER_PORTS {
+            return Err(Usage(format!("--gateway-port takes {MAX_FURTHER_PORTS} ports at most")));
+        }
+        Ok(further)
     }
 }
 

@@ -56,6 +56,14 @@ fn assert_has(found: &str, parts: &[&str]) {
     }
 }
 
+fn validate(
+    role: Role,
+    source: &str,
+    path: &std::path::Path,
+) -> Result<String, local::exit::Usage> {
+    super::validate(role, source, path, |_| Ok(()))
+}
+
 #[test]
 fn a_file_becomes_flags_with_paths_from_its_directory() {
     let file = format!(
@@ -396,7 +404,7 @@ fn the_examples_pass_the_checks_of_a_start() {
         let path =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples").join(name);
         let source = super::source(&path).expect("read");
-        super::validate(Role::Up, &source, &path).expect(name);
+        validate(Role::Up, &source, &path).expect(name);
     }
 }
 
@@ -445,13 +453,13 @@ fn a_file_of_each_dialect_is_validated_for_its_role_without_showing_secrets() {
         (format!("{HEAD}flags: {{level: api}}"), Role::Test, Ok("coracle run --level=api")),
     ] {
         assert_eq!(super::intended_role(&source, &path), Some(role), "{source}");
-        match (super::validate(role, &source, &path).map_err(|usage| usage.0), expected) {
+        match (validate(role, &source, &path).map_err(|usage| usage.0), expected) {
             (Ok(found), Ok(part)) | (Err(found), Err(part)) => assert_has(&found, &[part]),
             (found, _) => panic!("{source}: {found:?}"),
         }
     }
     assert_eq!(super::intended_role(KUBELET, &path), None, "kubeadm reads this file too");
-    assert_has(&super::validate(Role::Agent, KUBELET, &path).expect("valid"), &["--max-pods=7"]);
+    assert_has(&validate(Role::Agent, KUBELET, &path).expect("valid"), &["--max-pods=7"]);
 }
 
 #[test]
@@ -478,7 +486,7 @@ fn validation_refuses_what_a_start_refuses_and_creates_no_log() {
         ("authorization-config: kubelet.yaml", "--authorization-config"),
     ] {
         let source = format!("{HEAD}flags: {{{flags}}}");
-        let refusal = super::validate(Role::Up, &source, &root.path().join("f")).expect_err(flags);
+        let refusal = validate(Role::Up, &source, &root.path().join("f")).expect_err(flags);
         assert_has(&refusal.0, &[expected]);
     }
     assert!(!root.path().join("log").exists());

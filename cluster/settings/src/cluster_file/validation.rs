@@ -2,17 +2,22 @@
 
 use std::path::Path;
 
+use anyhow::Context;
 use local::exit::Usage;
 
 use super::k3s;
 use super::sources::{Resolved, read_sources};
 use super::translation::{first, is_kubeadms, label};
+use crate::agent::AgentSettings;
 use crate::cluster::{Settings, service_ranges};
 use crate::flags::find;
 use crate::kinds::Kind;
 use crate::server::ServerSettings;
 use crate::test_cluster::TestSettings;
-use crate::{Record, Role, Values, key, keys};
+use crate::{Record, Role, Values, key, keys, kinds, manifests, tls};
+
+/// The checks of a start that belong to a crate above this one.
+type FurtherChecks = fn(&Record) -> anyhow::Result<()>;
 
 /// The role that a file with the text `source` is meant for. Returns `None` for kubeadm's files.
 pub fn intended_role(source: &str, path: &Path) -> Option<Role> {
@@ -31,11 +36,16 @@ pub fn intended_role(source: &str, path: &Path) -> Option<Role> {
 
 /// Makes the checks of a start that need no cluster, and returns the command that the file stands for, without the
 /// values of secrets. `source` is the file's text, since a pipe can be read only once.
-pub fn validate(role: Role, source: &str, path: &Path) -> Result<String, Usage> {
+pub fn validate(
+    role: Role,
+    source: &str,
+    path: &Path,
+    further: FurtherChecks,
+) -> Result<String, Usage> {
     let mut given = Values::default();
     given.set(key!("config"), Kind::Input, path.display());
     let mut resolved = read_sources(role, given, Path::new("."), &|_| Ok(source.to_owned()))?;
-    check(&mut resolved).map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
+    check(&mut resolved, further).map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
     let cluster =
         resolved.name.filter(|_| role == Role::Up).map(|name| format!("--cluster={name}"));
     let words = cluster.into_iter().chain(resolved.record.values.redacted().words());
@@ -43,7 +53,7 @@ pub fn validate(role: Role, source: &str, path: &Path) -> Result<String, Usage> 
     Ok(format!("coracle {} {}", role.name(), words.join(" ")))
 }
 
-fn check(resolved: &mut Resolved) -> anyhow::Result<()> {
+fn check(resolved: &mut Resolved, further: FurtherChecks) -> anyhow::Result<()> {
     resolved.settle_own_version()?;
     let missing_folders =
         if resolved.record.role == Role::Up { resolved.fit(None)? } else { Vec::new() };
@@ -53,7 +63,8 @@ fn check(resolved: &mut Resolved) -> anyhow::Result<()> {
         // A start creates the folders before it checks these settings.
         record.values.retain(|key| !keys!["mount", "registry-hosts-dir"].contains(&key));
     }
-    check_with_inputs(&record)
+    check_with_inputs(&record)?;
+    further(&record)
 }
 
 /// As [`Record::check`], and reads the files that a start reads before its components run.
@@ -61,11 +72,23 @@ fn check_with_inputs(record: &Record) -> anyhow::Result<()> {
     let settings = match record.role {
         Role::Up => Settings::of(record)?,
         Role::Server => ServerSettings::of(record)?.up,
-        Role::Agent => return record.check(),
+        Role::Agent => {
+            let kubelet = record.settings::<AgentSettings>()?.kubelet;
+            kubelet.check()?;
+            if let Some(pair) = kubelet.own_pair() {
+                let client_ca = kinds::owned(&kubelet.client_ca_file);
+                tls::server("the kubelet", pair, client_ca, certs::Protocol::default())
+                    .context("--tls-cert-file")?;
+            }
+            return Ok(());
+        }
         Role::Test => {
             let settings = TestSettings::of(record)?;
             settings.parts.scheduler()?;
-            settings.manifests.read()?;
+            // A start builds kustomizations with another program, which may use the network.
+            let mut paths = settings.manifests.paths();
+            paths.retain(|path| manifests::kustomization(path).is_none());
+            manifests::read(&paths).context("--apply")?;
             return settings.api.access.check_inputs();
         }
     };
@@ -73,7 +96,7 @@ fn check_with_inputs(record: &Record) -> anyhow::Result<()> {
     settings.check_services()?;
     settings.api.access.check_inputs()?;
     settings.parts.scheduler()?;
-    settings.preload.require_archives()?;
-    settings.preload.manifests.read()?;
+    settings.etcd.tls().context("cannot use the etcd of --etcd-servers")?;
+    settings.read_preload()?;
     Ok(())
 }

@@ -7,9 +7,8 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail, ensure};
 use objects::fields::items;
 use serde_json::Value;
-use settings::manifests::{self, Manifest};
+use settings::manifests::{self, Manifest, kustomization};
 
-const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// Fields that change no object. `configurations` only steers the others.
 const PLAIN_FIELDS: [&str; 4] = ["apiVersion", "kind", "resources", "configurations"];
 const BUILDERS: [[&str; 2]; 2] = [["kustomize", "build"], ["kubectl", "kustomize"]];
@@ -27,10 +26,6 @@ pub fn read(paths: &[PathBuf]) -> anyhow::Result<Vec<Manifest>> {
     }
     manifests::sort(&mut all);
     Ok(all)
-}
-
-fn kustomization(directory: &Path) -> Option<PathBuf> {
-    FILES.iter().map(|name| directory.join(name)).find(|file| file.is_file())
 }
 
 /// A kustomization that only lists files needs no other program.
@@ -102,9 +97,12 @@ mod tests {
             |name: &str, text: &str| std::fs::write(root.path().join(name), text).expect("written");
         write("a.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: a}}");
         write("kustomizeconfig.yaml", "nameReference: []");
-        write(FILES[0], "resources: [a.yaml]\npatches:\nconfigurations: [kustomizeconfig.yaml]");
+        write(
+            manifests::KUSTOMIZATIONS[0],
+            "resources: [a.yaml]\npatches:\nconfigurations: [kustomizeconfig.yaml]",
+        );
         assert_eq!(read(&[root.path().to_owned()]).expect("read").len(), 1);
-        write(FILES[0], "resources: [.]");
+        write(manifests::KUSTOMIZATIONS[0], "resources: [.]");
         assert!(
             read(&[root.path().to_owned()]).is_err_and(|error| error.to_string().contains("deep"))
         );

@@ -63,7 +63,10 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             let source =
                 cluster_file::config_text(&path).map_err(|usage| anyhow::anyhow!(usage.0))?;
             if let Some(role) = role.or_else(|| cluster_file::intended_role(&source, &path)) {
-                println!("ok\n{}", cluster_file::validate(role, &source, &path)?);
+                println!(
+                    "ok\n{}",
+                    cluster_file::validate(role, &source, &path, servers::check_tokens)?
+                );
                 return Ok(());
             }
             let read = Configuration::parse(&source, None);

@@ -3,7 +3,7 @@
 //! They are that project's work, so they come from its release or from the user's file, unchanged. A cluster with
 //! the definition of Gateways keeps the set that it has: versions and channels must not be mixed.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -12,14 +12,12 @@ use certs::ServerTrust;
 use http_client::{Client, Connector, Get, Limits, Proxy, Redirects, Versions};
 use kubelet_lite::rest;
 use objects::fields::text;
-use proxy::edge::GATEWAY_GROUP;
 use run_admin::manifests::{DEFINITIONS, until_served};
 use run_process::endpoint::Fault;
 use run_process::faults::Reporter;
 use run_process::supervisor::Stage;
 use serde_json::Value;
-use settings::documents::decode_all;
-use settings::manifests::Manifest;
+use settings::cluster::gateway_definitions::{definitions, main_definition, read};
 use tokio_util::sync::CancellationToken;
 
 const PART: &str = "gateway-definitions";
@@ -35,24 +33,7 @@ pub struct GatewayApi {
     pub is_first_start: bool,
 }
 
-fn main_definition() -> String {
-    format!("gateways.{GATEWAY_GROUP}")
-}
-
-/// True if manifests have the definitions themselves.
-pub fn is_among(manifests: &[Manifest]) -> bool {
-    manifests.iter().any(|one| one.definition() == Some(&main_definition()))
-}
-
 impl GatewayApi {
-    /// A first start fails on a bad file.
-    pub fn check(&self) -> anyhow::Result<()> {
-        self.file
-            .as_deref()
-            .filter(|_| self.is_first_start)
-            .map_or(Ok(()), |file| read(file).map(drop))
-    }
-
     /// Waits for the first attempt. After a failure it reports the fault, and tries again in the background.
     pub async fn install(self, client: kube::Client, stage: &Stage, reporter: Reporter) {
         let (tried, patience) = (CancellationToken::new(), self.patience());
@@ -113,25 +94,6 @@ impl GatewayApi {
     }
 }
 
-fn read(file: &Path) -> anyhow::Result<Vec<Value>> {
-    let text = base::textfile::read(file).context("--gateway-definitions")?;
-    definitions(&text).with_context(|| format!("--gateway-definitions {}", file.display()))
-}
-
-/// Leaves out all else. The release's admission policy would refuse the charts that bring their own copies.
-fn definitions(source: &str) -> anyhow::Result<Vec<Value>> {
-    let mut all = Vec::from_iter(decode_all(source)?.into_iter().map(|document| document.object));
-    all.retain(|one| {
-        text(one, "kind") == "CustomResourceDefinition" && text(one, "spec.group") == GATEWAY_GROUP
-    });
-    ensure!(
-        all.iter().any(|one| text(one, "metadata.name") == main_definition()),
-        "it lacks the CustomResourceDefinition {}; use standard-install.yaml of a release",
-        main_definition()
-    );
-    Ok(all)
-}
-
 async fn download() -> anyhow::Result<String> {
     let tls = certs::client_config_trusting(ServerTrust::System, None)?;
     let client = Client::new(Connector::new(Proxy::AllHosts).tls(&tls, Versions::Http1));
@@ -142,27 +104,5 @@ async fn download() -> anyhow::Result<String> {
             ensure!(answer.status().is_success(), "the server answers {}", answer.status());
             return Ok(String::from_utf8(answer.into_body().into())?);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_definitions_of_the_group_are_taken() {
-        let definition = |plural: &str, group: &str| {
-            format!(
-                "kind: CustomResourceDefinition\nmetadata: {{name: {plural}.{group}}}\nspec: {{group: {group}}}\n---\n"
-            )
-        };
-        let others =
-            definition("gateways", "example.com") + "kind: ValidatingAdmissionPolicy\n---\n";
-        assert!(definitions(&others).is_err());
-        let all = definitions(&(others + &definition("gateways", GATEWAY_GROUP))).unwrap();
-        assert_eq!(
-            Vec::from_iter(all.iter().map(|it| text(it, "metadata.name"))),
-            [main_definition()]
-        );
     }
 }

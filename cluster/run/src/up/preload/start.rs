@@ -9,12 +9,12 @@ use run_admin::manifests;
 use run_process::faults::{Faults, Reporter};
 use run_process::inside;
 use run_process::supervisor::Stage;
-use settings::cluster::Settings;
+use settings::cluster::{Settings, gateway_definitions};
 use settings::manifests::Manifest;
 use tokio_util::sync::CancellationToken;
 
 use super::apply::Follower;
-use super::gateway_api::{self, GatewayApi};
+use super::gateway_api::GatewayApi;
 use super::images::{self, Failed};
 use super::tracker::Tracker;
 use crate::up::announce::node_reference;
@@ -71,10 +71,9 @@ impl Preload {
         let (mut tracker, mut required) = (Tracker::new(flags.manifests.paths()), None);
         let is_first = options.memory || !identity::has_run(&data_dir);
         if is_first {
-            flags.require_archives()?;
             // Before they are read, so that a change in between is seen.
             tracker.take_changed();
-            required = Some(flags.manifests.read()?);
+            required = Some(options.read_preload()?);
         }
         flags.folder.iter().for_each(|folder| tracker.add_folder(folder.to_path_buf()));
         let mut failed_images = Vec::new();
@@ -85,14 +84,13 @@ impl Preload {
         let wants_helm = (flags.helm_charts || flags.no_helm_charts).then_some(flags.helm_charts);
         let runs_pods = !options.is_simulated();
         let services = &options.services;
-        let is_brought = required.as_deref().is_some_and(gateway_api::is_among);
+        let is_brought = required.as_deref().is_some_and(gateway_definitions::is_among);
         // The machine's process installs them for isolated nodes.
         let gateway_api =
             (services.gateway && !is_brought && !inside::is_inside()).then(|| GatewayApi {
                 file: settings::kinds::owned(&services.gateway_definitions),
                 is_first_start: is_first,
             });
-        gateway_api.iter().try_for_each(GatewayApi::check)?;
         Ok(Self { data_dir, tracker, required, failed_images, wants_helm, runs_pods, gateway_api })
     }
 

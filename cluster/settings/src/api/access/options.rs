@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context;
-use apiserver::access::{Access, Anonymous, Encryption, Mode, generate_configuration};
+use apiserver::access::{Access, Anonymous, Audit, Encryption, Mode, generate_configuration};
 use clap::ArgAction;
 use local::control_planes::LAST_GOOD_ENCRYPTION;
 use local::exit::Usage;
@@ -67,8 +67,21 @@ impl AccessOptions {
         Ok(self.authentication.check_hardened()?)
     }
 
-    /// Reads the files that the flags name.
+    /// Reads the files that the flags name, and opens the audit log.
     pub fn open(&self, etcd_prefix: &str) -> anyhow::Result<Access> {
+        self.open_with(etcd_prefix, AuditOptions::open)
+    }
+
+    /// Does what [`Self::open`] does, but creates no audit log.
+    pub fn check_inputs(&self) -> anyhow::Result<()> {
+        self.open_with("", |audit| audit.with_log(None)).map(drop)
+    }
+
+    fn open_with(
+        &self,
+        etcd_prefix: &str,
+        open_audit: fn(&AuditOptions) -> anyhow::Result<Option<Audit>>,
+    ) -> anyhow::Result<Access> {
         let file = self.encryption_provider_config.as_deref();
         let authorizers = self.authorization.open()?;
         // As upstream: everybody would be an administrator.
@@ -81,26 +94,14 @@ impl AccessOptions {
         Ok(Access {
             authentication: self.authentication.open(anonymous)?,
             authorizers,
-            audit: self.audit.open()?,
+            audit: open_audit(&self.audit)?,
             seats: self.seats()?,
             encryption: file.map(|file| self.encryption(file, etcd_prefix)).transpose()?,
             ..Access::default()
         })
     }
 
-    /// Reads the same files as [`Self::open`], but does not create the audit log.
-    pub fn check_inputs(&self) -> anyhow::Result<()> {
-        self.authorization.open()?;
-        self.authentication.open(Anonymous::Everywhere)?;
-        self.audit.with_log(None)?;
-        self.seats()?;
-        if let Some(file) = self.encryption_provider_config.as_deref() {
-            self.encryption(file, "")?;
-        }
-        Ok(())
-    }
-
-    /// The same with the authorities of a cluster. Once it has a key for Secrets, it always uses it.
+    /// As [`Self::open`], with the authorities of a cluster. Once it has a key for Secrets, it always uses it.
     pub fn open_in(
         &self,
         pki: &Path,
