@@ -264,3 +264,13 @@ fn no_start_revives_a_deleted_agent_token() {
         shell.ok(&format!("coracle down; grep -q ^{rotated} data/agent-token"));
     }
 }
+
+#[test]
+fn a_unit_turns_a_switch_off_only_where_a_file_may_turn_it_on() {
+    let shell = Shell::new();
+    let install = "coracle install --print up --data-dir data --ingress=false";
+    assert!(!shell.ok(install).contains("--ingress"));
+    assert!(shell.ok(&install.replace(" up ", " server ")).contains("--ingress=false"));
+    shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster}' >coracle.yaml");
+    assert!(shell.ok(&format!("{install} --config coracle.yaml")).contains("--ingress=false"));
+}

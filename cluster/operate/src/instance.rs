@@ -71,9 +71,7 @@ impl Instance {
         };
         // An upgrade saves all this, and a host that has joined starts without its token.
         if let Launcher::Background { environment, .. } = &mut launcher {
-            let entries = environment.split_inclusive(|byte| *byte == 0);
-            let kept = entries.filter(|entry| !entry.starts_with(b"CORACLE_TOKEN="));
-            *environment = kept.flatten().copied().collect();
+            remove_variable(environment, "CORACLE_TOKEN");
         }
         // Only a server has other secrets than that token, and a unit brings its own.
         let secrets = match &launcher {
@@ -84,11 +82,12 @@ impl Instance {
         };
         let mut arguments = record.command_line(data_dir);
         arguments.0.extend(secrets.flag(data_dir));
-        // The restart inherits k3s's variables, whose file would turn these switches on again.
-        if let Launcher::Background { directory, .. } = &launcher
+        // The arguments have all settings of k3s's file, which would turn such switches on again.
+        if let Launcher::Background { directory, environment, .. } = &mut launcher
             && let Ok(given) = Record::unresolved(&CommandLine::of_process(pid)?.0, directory)
+            && given.values.switched_off().next().is_some()
         {
-            arguments.0.extend(given.values.switched_off().map(|key| key.flag(false)));
+            remove_variable(environment, "K3S_CONFIG_FILE");
         }
         Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher, secrets })
     }
@@ -167,6 +166,14 @@ fn background(pid: u32, data_dir: &Path) -> anyhow::Result<Launcher> {
         environment: fs::read(format!("/proc/{pid}/environ"))?,
         log: log.unwrap_or_else(|| data_dir.join("coracle.log")),
     })
+}
+
+/// `environment` is as in `/proc`.
+fn remove_variable(environment: &mut Vec<u8>, name: &str) {
+    let prefix = format!("{name}=");
+    let entries = environment.split_inclusive(|byte| *byte == 0);
+    let kept = entries.filter(|entry| !entry.starts_with(prefix.as_bytes()));
+    *environment = kept.flatten().copied().collect();
 }
 
 fn link(pid: u32, name: &str) -> anyhow::Result<PathBuf> {

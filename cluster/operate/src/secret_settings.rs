@@ -112,7 +112,8 @@ pub fn note_unrecorded(data_dir: &Path) {
     }
 }
 
-fn lasting_names(recorded: &Recorded) -> Vec<&str> {
+/// The secrets that each start needs, unlike a join token.
+pub fn lasting_names(recorded: &Recorded) -> Vec<&str> {
     recorded.secret_keys().filter(|key| *key != JOIN_TOKEN).map(Key::name).collect()
 }
 

@@ -94,7 +94,14 @@ impl Job {
             "kubelet" => "/var/lib/kubelet".into(),
             _ => places(install)?.default_data_dir,
         };
-        line.extend(values.overriding_words());
+        // Earlier releases refuse `--switch=false`, so a unit has it only where it can override something.
+        // A server or an agent may also get k3s's file from the unit's file of variables.
+        let has_file = values.names().any(|key| key.belongs_to::<cluster_file::Sources>());
+        if has_file || matches!(role, "server" | "agent") {
+            line.extend(values.overriding_words());
+        } else {
+            line.extend(values.words());
+        }
         Ok(Self {
             line: CommandLine(line),
             token,

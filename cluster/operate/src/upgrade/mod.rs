@@ -8,6 +8,7 @@ mod command;
 mod drain;
 mod losses;
 mod peers;
+mod plain_unit;
 mod plan;
 mod report;
 mod rollback;

@@ -8,6 +8,7 @@ use local::{data_dir, files, process};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
+use super::plain_unit::PlainUnit;
 use crate::instance::Instance;
 
 /// The directory `upgrade` of a data directory.
@@ -146,6 +147,7 @@ impl Report {
         if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
         }
+        PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
         Ok(Self { running: running.transpose()?, saved: before.running, ..before })
     }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use store::snapshot::SnapshotFormat;
 
 use super::peers::Peers;
+use super::plain_unit::PlainUnit;
 use super::report::{Report, Role, Saved, running_process};
 use super::{drain, rollback};
 use crate::backup;
@@ -157,9 +158,7 @@ fn renew_unit(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
 fn restore_unit(instance: &Instance) -> anyhow::Result<()> {
     let saved = Saved::of(&instance.data_dir).unit;
     let Some(service) = instance.service().filter(|_| saved.exists()) else { return Ok(()) };
-    if renewal::undo(&service, &instance.data_dir, &saved)? {
-        service.unit.manager.call(&["daemon-reload"])?;
-    } else {
+    if !renewal::undo(&service, &instance.data_dir, &saved)? {
         let (file, install) = (service.unit_file(), service.command("install"));
         println!(
             "note: {} has changed since the upgrade, and systemd may wait in vain for the previous release to \
@@ -180,6 +179,11 @@ fn note_outdated_unit(path: &Path) {
 
 fn revert(instance: &Instance) -> anyhow::Result<()> {
     restore_unit(instance)?;
+    if let Some(service) = instance.service() {
+        PlainUnit::plan(&instance.data_dir)?.iter().try_for_each(PlainUnit::write)?;
+        // Also without a change, since an interrupted rollback may have written the unit.
+        service.unit.manager.call(&["daemon-reload"])?;
+    }
     files::copy(&Saved::of(&instance.data_dir).binary, &instance.binary, EXECUTABLE)?;
     instance.stop()?;
     data_dir::start_any_release(&instance.data_dir, || instance.start())
