@@ -10,7 +10,6 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command};
 use serde::{Deserialize, Serialize};
 
-use crate::declaration::ValueType;
 use crate::flags::{canonical, find};
 use crate::kinds::Kind;
 use crate::switches::{self, SWITCHED_OFF, is_switch};
@@ -140,12 +139,9 @@ impl Values {
         self.off.iter().any(|name| name == key.name())
     }
 
-    /// True if the setting stems from `=false`: it is a boolean with that value, or its opposite is off.
-    pub fn is_negation(&self, key: Key) -> bool {
-        let is_boolean =
-            key.declaration().is_some_and(|setting| setting.value_type == ValueType::Boolean);
-        is_boolean && self.get(key) == Some("false")
-            || self.switched_off().any(|off| off.opposite() == Some(key))
+    /// True if the switch is on because its opposite is off.
+    pub fn is_implied(&self, key: Key) -> bool {
+        self.switched_off().any(|off| off.opposite() == Some(key))
     }
 
     pub(crate) fn is_decided(&self, key: Key) -> bool {

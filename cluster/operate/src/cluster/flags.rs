@@ -161,7 +161,7 @@ impl Cluster {
 
 /// True if the settings say nothing about the cluster itself, or only turn switches off.
 pub(super) fn are_bare(values: &Values) -> bool {
-    values.names().all(|name| name.belongs_to::<LogOptions>() || values.is_negation(name))
+    values.names().all(|name| name.belongs_to::<LogOptions>() || values.is_implied(name))
 }
 
 pub(super) fn saved_form(values: &Values) -> anyhow::Result<CommandLine> {
@@ -190,10 +190,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flags_that_only_turn_something_off_are_bare() -> anyhow::Result<()> {
+    fn flags_that_only_turn_switches_off_are_bare() -> anyhow::Result<()> {
         for (line, expected) in [
             ("--ingress=false --helm-charts=false", true),
-            ("--hardened=false --history=0", true),
+            ("--anonymous-auth=false", false),
             ("--hardened", false),
             ("--node-name=false", false),
         ] {
