@@ -450,6 +450,7 @@ fn a_file_of_each_dialect_is_validated_for_its_role_without_showing_secrets() {
         ("server: https://a:1\ntoken: t".to_owned(), Role::Agent, Ok("coracle agent")),
         (format!("{HEAD}runtime: simulated"), Role::Up, Ok("coracle up --runtime=hollow")),
         (format!("{HEAD}flags: {{vip: 10.0.0.9}}"), Role::Server, Ok("--vip=10.0.0.9")),
+        (format!("{HEAD}flags: {{client-ca-file: a}}"), Role::Up, Err("client-ca-file")),
         (format!("{HEAD}flags: {{level: api}}"), Role::Test, Ok("coracle run --level=api")),
     ] {
         assert_eq!(super::intended_role(&source, &path), Some(role), "{source}");

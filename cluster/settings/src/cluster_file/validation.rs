@@ -31,7 +31,12 @@ pub fn intended_role(source: &str, path: &Path) -> Option<Role> {
         let flags = document["flags"].as_object().into_iter().flatten();
         flags.filter(|(name, _)| find(&command, name.trim_start_matches('-')).is_none()).count()
     };
-    [Role::Up, Role::Server, Role::Agent, Role::Test].into_iter().min_by_key(unknown_flags)
+    // An agent ignores the settings of a control plane, so a wrong guess would hide their faults.
+    let joins = document["flags"].get(key!("server").name()).is_some();
+    [Role::Up, Role::Server, Role::Agent, Role::Test]
+        .into_iter()
+        .filter(|role| joins || *role != Role::Agent)
+        .min_by_key(unknown_flags)
 }
 
 /// Makes the checks of a start that need no cluster, and returns the command that the file stands for, without the
