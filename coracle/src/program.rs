@@ -5,7 +5,6 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use alone::{apiserver, store};
-use clap::Parser;
 use run_process::logging;
 
 use crate::choice::LocalClusters;
@@ -125,7 +124,7 @@ fn run_apiserver(arguments: Vec<OsString>) -> ExitCode {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
-    match settings::api::alone::Cli::try_parse_from(arguments) {
+    match settings::switches::parse::<settings::api::alone::Cli>(&arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
             exit::of_result(apiserver::run(&cli.options))

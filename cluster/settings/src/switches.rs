@@ -26,7 +26,10 @@ pub struct Normalized {
 pub fn parse<T: Parser>(arguments: &[OsString]) -> Result<T, clap::Error> {
     match T::try_parse_from(arguments) {
         Err(error)
-            if matches!(error.kind(), ErrorKind::TooManyValues | ErrorKind::InvalidValue) =>
+            if matches!(
+                error.kind(),
+                ErrorKind::TooManyValues | ErrorKind::InvalidValue | ErrorKind::UnknownArgument
+            ) =>
         {
             let mut words = normalize(&T::command(), &arguments[1..]).words;
             words.insert(0, arguments[0].clone());
@@ -118,6 +121,19 @@ fn needs_value(flag: &Arg) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_switch_takes_a_value() {
+        #[derive(Parser)]
+        struct Logs {
+            #[arg(short, long)]
+            follow: bool,
+        }
+        for (word, expected) in [("-f=true", Some(true)), ("-f=0", Some(false)), ("-g=1", None)] {
+            let parsed = parse::<Logs>(&["logs".into(), word.into()]);
+            assert_eq!(parsed.ok().map(|logs| logs.follow), expected, "{word}");
+        }
+    }
 
     #[test]
     fn only_the_values_of_switches_are_taken_out() {

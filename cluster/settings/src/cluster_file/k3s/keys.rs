@@ -69,6 +69,14 @@ fn folder(file: &Path) -> PathBuf {
     base::file::with_ending(file, "d")
 }
 
+/// Spells the value of a switch as `true` or `false`, since k3s takes all of Go's spellings.
+fn canonical(key: &str, value: String) -> String {
+    match base::text::parse_bool(&value) {
+        Some(is_on) if table::is_switch(key) => is_on.to_string(),
+        _ => value,
+    }
+}
+
 impl Keys {
     /// The keys of a file with the content `text`, and of the files in its folder.
     pub fn of_file(file: &Path, text: &str) -> Result<Self, Refusals> {
@@ -109,11 +117,11 @@ impl Keys {
                 (written.trim_end_matches('+'), format!("{}: {written}", file.display()));
             let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
             let items = items.iter().map(|item| match item {
-                Value::String(text) => Ok(text.clone()),
+                Value::String(text) => Ok(canonical(key, text.clone())),
                 Value::Number(_) if key == "write-kubeconfig-mode" => {
                     Ok(written_number(text, key, item))
                 }
-                Value::Bool(_) | Value::Number(_) => Ok(item.to_string()),
+                Value::Bool(_) | Value::Number(_) => Ok(canonical(key, item.to_string())),
                 _ => Err("a value or a list of values is expected; put one with a colon in quotes"),
             });
             let Some(items) = findings.check(&field, items.collect::<Result<Vec<_>, _>>()) else {
@@ -130,6 +138,7 @@ impl Keys {
         for (name, value) in flags {
             let long = SHORT_NAMES.iter().find(|(short, _)| *short == name).map(|(_, long)| *long);
             let key = long.unwrap_or(&name).to_owned();
+            let value = canonical(&key, value);
             keys.all.entry(key).or_insert_with(|| (format!("--{name}"), Vec::new())).1.push(value);
         }
         keys
@@ -138,7 +147,7 @@ impl Keys {
     pub fn of_variables(read: impl Fn(&str) -> Option<String>) -> Self {
         let found = VARIABLES.iter().filter_map(|(name, key)| {
             let value = read(name).filter(|value| !value.is_empty())?;
-            Some(((*key).to_owned(), ((*name).to_owned(), vec![value])))
+            Some(((*key).to_owned(), ((*name).to_owned(), vec![canonical(key, value)])))
         });
         Self { all: found.collect_map(), ..Self::default() }
     }
@@ -223,4 +232,22 @@ fn written_number(text: &str, key: &str, parsed: &Value) -> String {
     let rest = text.lines().rev().find_map(|line| line.trim().strip_prefix(key)?.strip_prefix(':'));
     rest.and_then(|rest| rest.split_whitespace().next())
         .map_or_else(|| parsed.to_string(), str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_switches_take_the_spellings_of_go() {
+        let flags = ["cluster-init", "token"].map(|name| (name.to_owned(), "1".to_owned()));
+        for keys in [
+            Keys::of_flags(flags),
+            Keys::of_variables(|_| Some("1".to_owned())),
+            Keys::of_file(Path::new("config.yaml"), "cluster-init: T\ntoken: 1").expect("valid"),
+        ] {
+            assert!(keys.is_on("cluster-init"));
+            assert_eq!(keys.get("token"), Some("1"));
+        }
+    }
 }
