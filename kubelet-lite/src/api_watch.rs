@@ -21,7 +21,7 @@ use kube::{Api, Resource};
 /// together. kube allows no more.
 const WATCH_SECONDS: RangeInclusive<u32> = 200..=290;
 
-/// With its jitter, the first pause is 0.8 to 1.6 s and the longest 30 to 60 s, as in client-go's reflector.
+/// With its jitter, the first pause is 0.8 to 1.6 s. The pauses between failed watches grow to 30 to 60 s.
 const BACKOFF: Bounds = Bounds { base: Duration::from_millis(1600), max: Duration::from_secs(60) };
 
 /// A failed list or watch. The stream tries again after a pause.

@@ -30,6 +30,8 @@ const IDLE_MARGIN: Duration = Duration::from_secs(10);
 /// A list and watch that lasted this long resets the back-off. A shorter one is backed off from,
 /// error or not: otherwise a server that ends every watch would be hammered.
 const MIN_STABLE_STEP: Duration = Duration::from_secs(1);
+/// The first refusals are normal, since an authorizer may learn of a role or a pod after the client.
+const REFUSALS_UNTIL_WARNING: u64 = 8;
 
 /// From imperceptible at start-up to the maximum of client-go's reflector.
 const BACKOFF: Bounds = Bounds { base: Duration::from_millis(50), max: Duration::from_secs(30) };
@@ -332,9 +334,13 @@ struct Feed {
 impl Feed {
     async fn run(mut self) {
         let (mut backoff, mut position) = (Backoff::new(BACKOFF), None);
+        let mut refusals: u64 = 0;
         loop {
             let started = Instant::now();
             let ended = catch_panic(self.step(&mut position)).await;
+            let is_refused =
+                matches!(&ended, Ok(Err(FeedError::Status(status))) if status.code == 403);
+            refusals = if is_refused { refusals + 1 } else { 0 };
             let mut pause = None;
             if let Err(error) = ended.unwrap_or_else(|panic| Err(panic.into())) {
                 let resource = &self.requests.url_path;
@@ -342,9 +348,10 @@ impl Feed {
                     FeedError::Parse(error) => !error.is_eof(),
                     error => matches!(error, FeedError::Panic(_)),
                 };
-                match is_fault {
-                    true => tracing::warn!(resource, %error, "cache feed interrupted"),
-                    false => tracing::debug!(resource, %error, "cache feed interrupted"),
+                if is_fault || refusals == REFUSALS_UNTIL_WARNING {
+                    tracing::warn!(resource, %error, "cache feed interrupted");
+                } else {
+                    tracing::debug!(resource, %error, "cache feed interrupted");
                 }
                 pause = (self.options.on_error)(&error);
                 // After a 410 the server no longer has the history to go on from there.
