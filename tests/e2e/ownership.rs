@@ -289,6 +289,7 @@ fn the_copy_of_a_server_takes_its_port_only_on_request_or_once_it_has_gone() {
     assert!(has_usual_port("copy --secure-port 6443"));
     shell.ok("grep 'answers the clients of' log; mv a broken");
     assert!(has_usual_port("restored"));
+    shell.ok("grep 'the API has moved from port' log");
 }
 
 #[test]

@@ -13,6 +13,7 @@
 // The portable modules also serve the others. The default build finds the code that is really dead.
 #![cfg_attr(not(feature = "node"), allow(dead_code))]
 
+pub mod addresses;
 #[cfg(feature = "node")]
 pub mod agent;
 pub mod api;

@@ -34,16 +34,6 @@ impl Original {
             peer_address(&path).is_none_or(|peer| UdpSocket::bind((peer.ip(), 0)).is_ok());
         Some(Self { path, port, is_on_this_host })
     }
-
-    /// Tells the user of a copy with another port how to get this one.
-    pub fn advice(&self) -> String {
-        let port = self.port;
-        format!(
-            "this copy leaves port {port} to {}, whose clients and agents do not reach the copy; to take that \
-             cluster's place, start the copy with --secure-port={port}",
-            self.path.display()
-        )
-    }
 }
 
 /// The ancestors of `path` that still have its cluster, nearest first.

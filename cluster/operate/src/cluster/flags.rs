@@ -10,12 +10,11 @@ use local::exit::Usage;
 use local::{data_dir, files};
 use settings::kinds::Kind;
 use settings::logging::LogOptions;
-use settings::{Key, Record, Recorded, Role, Values, key, keys};
+use settings::{Key, Record, Recorded, Role, Values, addresses, key, keys};
 
 use super::chosen::{Requested, is_resumable};
 use super::named::Cluster;
 use super::saved::Saved;
-use crate::restore::take_fixed_ports;
 
 const PORTS: [Key; 3] = keys!["secure-port", "client-port", "peer-port"];
 
@@ -37,7 +36,7 @@ impl Cluster {
                 .with_context(files::cannot("use", &self.settings_file()))?;
             if let Some(former) = &former_place {
                 values.overlay(values.relative_to(former).anchored_in(present));
-                self.leave_ports_to(former, &mut values);
+                self.leave_addresses_to(former, &mut values);
             }
             anyhow::Ok(values)
         };
@@ -66,16 +65,35 @@ impl Cluster {
                 Some(flags.filter_map(clap::Arg::get_long).map(str::to_owned).collect());
         }
         if let Some(former) = &last.former_place {
-            self.leave_ports_to(former, &mut last.record.values);
+            self.leave_addresses_to(former, &mut last.record.values);
         }
         Some(last)
     }
 
-    /// Takes the ports out of settings that were written at `former_place`, if that is an original of this cluster.
-    fn leave_ports_to(&self, former_place: &Path, values: &mut Values) {
+    /// Takes the addresses out of settings that were written at `former_place`, if that is an original of this
+    /// cluster. Returns their flags.
+    fn leave_addresses_to(&self, former_place: &Path, values: &mut Values) -> Vec<String> {
         let originals = lineage::originals(&self.local.data_dir);
-        if originals.iter().any(|original| files::is_same(&original.path, former_place)) {
-            take_fixed_ports(values, &Values::default());
+        if !originals.iter().any(|original| files::is_same(&original.path, former_place)) {
+            return Vec::new();
+        }
+        addresses::take(values, &Values::default())
+    }
+
+    /// Names the original's addresses that `next` lacks. The process itself tells of the API's port.
+    fn note_left_addresses(&self, next: &Record) {
+        let Ok(Some(mut last)) = Recorded::read(&self.local.data_dir) else { return };
+        let Some(former) = &last.former_place else { return };
+        last.record.values.retain(|name| {
+            name != key!("secure-port") && next.values.get(name).is_none_or(|value| value == "0")
+        });
+        let flags = self.leave_addresses_to(former, &mut last.record.values);
+        if !flags.is_empty() {
+            eprintln!(
+                "note: this copy does not inherit {} from {}",
+                flags.join(" "),
+                former.display()
+            );
         }
     }
 
@@ -104,6 +122,7 @@ impl Cluster {
 
     /// Names the recorded settings that no flag of `up` carries on: those of variables, and those of a server.
     pub(super) fn note_dropped(&self, next: &Record) {
+        self.note_left_addresses(next);
         let Some(mut last) = self.recorded() else { return };
         if is_resumable(&last) {
             let all = last.clone();

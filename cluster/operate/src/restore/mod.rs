@@ -17,7 +17,6 @@ mod volume_placement;
 
 pub use self::command::{Arguments, run};
 pub use self::exchange::{Cause, replaced_directories};
-pub use self::ports::take_fixed_ports;
 pub use self::replacement::Replacement;
 pub use self::staging::{REVISION_JUMP, Staging};
 pub use self::target::{is_occupied, volume_names};

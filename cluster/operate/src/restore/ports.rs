@@ -1,29 +1,16 @@
-//! Keeps a cluster that is restored beside its original from inheriting that one's ports.
+//! Keeps a cluster that is restored beside its original from inheriting that one's ports and addresses.
 
 use std::path::Path;
 
 use local::data_dir;
-use local::data_dir::lineage::{self, API_PORT, Original};
+use local::data_dir::lineage::{self, Original};
 use local::files;
 use settings::kinds::Kind;
-use settings::{Key, Record, Recorded, Role, Values, key, keys};
+use settings::{Key, Record, Recorded, addresses, key};
 
 use crate::backup::Unpacked;
 
 const SECURE_PORT: Key = key!("secure-port");
-
-/// Removes the ports at which clients write, unless they are 0 or `kept` has them too. Returns their flags.
-pub fn take_fixed_ports(values: &mut Values, kept: &Values) -> Vec<String> {
-    let mut flags = Vec::new();
-    for name in keys!["secure-port", "client-port", "insecure-port"] {
-        let Some(port) = values.get(name) else { continue };
-        if port != "0" && kept.get(name) != Some(port) {
-            flags.push(name.flag(port));
-            values.take(name);
-        }
-    }
-    flags
-}
 
 /// Stages the lineage of the directory `path`, and takes the ports of the backup's directory out of `record` if that
 /// one is still on this host.
@@ -41,7 +28,12 @@ pub fn separate(unpacked: &Unpacked, path: &Path, record: &mut Record) -> anyhow
     if !has_cluster && ancestors != lineage::read(path) {
         lineage::write(data, &ancestors)?;
     }
-    let Some(source) = source.filter(|source| source.is_on_this_host) else { return Ok(()) };
+    let Some(source) = source.filter(|source| source.is_on_this_host) else {
+        if !has_cluster {
+            note_announced(record);
+        }
+        return Ok(());
+    };
     let present = Recorded::read(path).ok().flatten().filter(|_| has_cluster);
     let mut kept = present.unwrap_or_default().record.values;
     // A start in the background takes an automatic port only once the original has gone.
@@ -51,15 +43,28 @@ pub fn separate(unpacked: &Unpacked, path: &Path, record: &mut Record) -> anyhow
     {
         kept.set(SECURE_PORT, Kind::Plain, port);
     }
-    let flags = take_fixed_ports(&mut record.values, &kept);
+    let flags = addresses::take(&mut record.values, &kept);
     if !flags.is_empty() {
         eprintln!(
-            "note: the restored settings lack {}, where clients expect {}",
+            "note: the restored settings lack {}, where clients expect {}; give them again to replace that cluster, \
+             even if you remove its directory",
             flags.join(" "),
             source.path.display()
         );
     }
     Ok(())
+}
+
+/// This host cannot tell whether the original still runs on another.
+fn note_announced(record: &Record) {
+    let mut announced = record.values.clone();
+    announced.retain(|name| addresses::ANNOUNCED.contains(&name));
+    for flag in announced.words() {
+        eprintln!(
+            "warning: with {flag}, the restored cluster takes the traffic of its original in the same subnet; \
+             leave that flag out unless the original has gone for good"
+        );
+    }
 }
 
 /// Tells how the restored directory `path` can take the place of its original.
@@ -71,7 +76,5 @@ pub fn advise(path: &Path, record: &Record) {
     if record.values.get(SECURE_PORT) == Some(original.port.to_string().as_str()) {
         return;
     }
-    let is_default = record.role == Role::Server && original.port == API_PORT;
-    let alternative = if is_default { ", or move that directory away first" } else { "" };
-    eprintln!("note: {}{alternative}", original.advice());
+    eprintln!("note: {}", addresses::advice(original));
 }

@@ -5,12 +5,12 @@ use std::path::Path;
 use local::data_dir;
 use local::data_dir::lineage::{self, API_PORT, Original};
 use run_process::inside;
-use settings::Role;
+use settings::{Role, addresses};
 
 /// The facts that decide on the ports of a start.
 pub struct CopyPorts {
     originals: Vec<Original>,
-    /// Until the first start of a copy, this is its original's port.
+    /// Until the first start of a copy, this is its original's port. `None` for a directory that is no copy.
     last_port: Option<u16>,
     is_server: bool,
     has_other_servers: bool,
@@ -19,9 +19,10 @@ pub struct CopyPorts {
 impl CopyPorts {
     pub fn read(role: Role, path: &Path) -> Self {
         // The ports of an isolated node are not the machine's.
-        let originals = if inside::is_inside() { Vec::new() } else { lineage::originals(path) };
+        let is_copy = !inside::is_inside() && !lineage::read(path).is_empty();
+        let originals = if is_copy { lineage::originals(path) } else { Vec::new() };
         Self {
-            last_port: originals.first().and_then(|_| data_dir::last_port(path)),
+            last_port: if is_copy { data_dir::last_port(path) } else { None },
             is_server: role == Role::Server,
             has_other_servers: lineage::has_other_servers(path),
             originals,
@@ -55,7 +56,14 @@ impl CopyPorts {
         }
         // Agents may be waiting for a server, so each of its starts tells.
         let eldest = self.originals.iter().rfind(|original| original.is_on_this_host);
-        eldest.filter(|_| self.is_server).or(self.owner(self.last_port)).map(Original::advice)
+        if let Some(original) = eldest.filter(|_| self.is_server).or(self.owner(self.last_port)) {
+            return Some(addresses::advice(original));
+        }
+        let last = self.last_port.filter(|last| *last != port)?;
+        Some(format!(
+            "the API has moved from port {last} to {port}; if clients or agents expect it at the former, start \
+             with --secure-port={last}"
+        ))
     }
 
     fn owner(&self, port: Option<u16>) -> Option<&Original> {
@@ -92,7 +100,8 @@ mod tests {
                 has_other_servers,
             };
             assert_eq!(ports.own_port(given), expected, "{original:?} {last_port} {given:?}");
-            assert_eq!(ports.note(expected.unwrap_or(API_PORT)).is_some(), original.is_some());
+            let note = ports.note(expected.unwrap_or(API_PORT)).expect("no such start is silent");
+            assert_eq!(note.contains("from port 40000 to 6443"), original.is_none(), "{note}");
         }
     }
 }
