@@ -17,6 +17,8 @@ pub enum Error {
     UnknownKind { api_version: String, kind: String },
     #[error("found no controllers for pod {pod:?}")]
     NoController { pod: String },
+    #[error("pod {pod} does not parse, so the pods of its namespace cannot be counted; delete it")]
+    UndecodablePod { pod: String },
     #[error("cannot sign {name}")]
     Sign { name: String, source: Box<dyn std::error::Error + Send + Sync> },
     #[error("Secret {secret} holds no usable authority; delete it to get a new one")]

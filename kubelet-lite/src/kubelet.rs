@@ -353,7 +353,7 @@ impl Pods {
             Ok(Event::Changed(pod)) => self.upsert(pod),
             Ok(Event::Deleted(pod)) => self.remove(&pod.key(), pod.uid()),
             Ok(Event::DeletedUndecodable(pod)) => self.remove(&pod.key.to_string(), &pod.uid),
-            Ok(Event::Reached(_)) => {}
+            Ok(Event::ChangedUndecodable(_) | Event::Reached(_)) => {}
             Err(error) => {
                 tracing::warn!(node = self.shared.config.node_name, %error, "watch of pods");
             }

@@ -57,7 +57,7 @@ pub async fn follow(
             Event::Changed(item) => shared.graph().observe(&api_version, &name, &item),
             Event::Deleted(item) => shared.graph().forget(uid_of(&item)),
             Event::DeletedUndecodable(item) => shared.graph().forget(&item.uid),
-            Event::Reached(_) => return,
+            Event::ChangedUndecodable(_) | Event::Reached(_) => return,
         };
         for work in work {
             shared.queue.add(work);

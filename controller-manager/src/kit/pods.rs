@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::dynamic::Item;
 use super::{CachedKind, CachedObject, Session, owner};
 use crate::clock::stamp;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::objects::{Light, PodExt};
 
 /// Pods created or deleted in one reconcile, as upstream, so that one owner does not delay the others.
@@ -73,6 +73,15 @@ impl Session {
 impl Session {
     /// Creates Pods in doubling batches, so that a refused template costs one request.
     pub async fn create_pods(&self, owner: &dyn CachedObject, pods: &[&Value]) -> Result<()> {
+        // The cache may lack pods of this owner, which each reconcile would create again.
+        let missing = self.cache::<Pod>().missing();
+        if !pods.is_empty()
+            && let Some(pod) = missing.iter().find(|key| &*key.namespace == owner.namespace())
+        {
+            let error = Error::UndecodablePod { pod: pod.to_string() };
+            self.warning(owner, "FailedCreate", &format!("Error creating: {error}"));
+            return Err(error);
+        }
         let objects = self.objects::<Pod>(owner.namespace());
         let (mut created, mut outcome) = (Vec::new(), Ok(()));
         while outcome.is_ok() && created.len() < pods.len() {

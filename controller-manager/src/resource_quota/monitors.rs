@@ -79,7 +79,7 @@ async fn watch(api: Session, kind: Arc<Kind>) {
         Event::ListStarted | Event::Listed(_) | Event::ListedUndecodable(_) | Event::Reached(_) => {
         }
         Event::ListEnded => api.queue_all(counts(&resource)),
-        Event::DeletedUndecodable(item) => {
+        Event::ChangedUndecodable(item) | Event::DeletedUndecodable(item) => {
             api.queue_in(&item.key.namespace, counts(&resource));
         }
         Event::Changed(item) | Event::Deleted(item) => {

@@ -137,7 +137,7 @@ async fn wait_for_answer(client: &Client, name: &str) -> Result<String, Error> {
             Ok(Event::ListedUndecodable(_)) => listed = true,
             Ok(Event::ListEnded) if listed => {}
             Ok(Event::ListEnded | Event::Deleted(_) | Event::DeletedUndecodable(_)) => break,
-            Ok(Event::Reached(_)) => {}
+            Ok(Event::ChangedUndecodable(_) | Event::Reached(_)) => {}
             Err(error) => tracing::debug!(csr = name, %error, "watch of a request"),
         }
     }

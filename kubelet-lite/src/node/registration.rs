@@ -157,7 +157,7 @@ impl Registration {
             Some(Err(error)) => {
                 tracing::debug!(node = self.config.node_name, %error, "watch of the own node");
             }
-            Some(Ok(Event::Reached(_))) | None => {}
+            Some(Ok(Event::ChangedUndecodable(_) | Event::Reached(_))) | None => {}
         }
         false
     }

@@ -221,7 +221,7 @@ fn spawn<K: Send + 'static>(
                 Ok(Event::ListEnded) => feed.set(listed.take()),
                 Ok(Event::Changed(object)) => feed.set(Some(values(object))),
                 Ok(Event::Deleted(_) | Event::DeletedUndecodable(_)) => feed.set(None),
-                Ok(Event::Reached(_)) => {}
+                Ok(Event::ChangedUndecodable(_) | Event::Reached(_)) => {}
                 Err(error) => tracing::debug!(%error, "watch of a pod's reference"),
             }
         }

@@ -90,7 +90,7 @@ async fn feed(client: Client, cancel: CancellationToken, sender: watch::Sender<L
             Ok(Event::DeletedUndecodable(service)) => {
                 sender.send_modify(|list| _ = list.get_or_insert_default().remove(&service.key));
             }
-            Ok(Event::Reached(_)) => {}
+            Ok(Event::ChangedUndecodable(_) | Event::Reached(_)) => {}
             Err(error) => tracing::debug!(%error, "watch of services"),
         }
     }

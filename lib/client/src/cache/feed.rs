@@ -127,6 +127,7 @@ pub enum Event<K> {
     /// Objects that this list did not have are gone.
     ListEnded,
     Changed(K),
+    ChangedUndecodable(Undecodable),
     Deleted(K),
     DeletedUndecodable(Undecodable),
     /// All changes up to this resourceVersion have been told.
@@ -245,7 +246,7 @@ impl<T> Parser<T> {
         &mut self,
         json: &str,
         event: fn(T) -> Event<T>,
-        fallback: Option<fn(Undecodable) -> Event<T>>,
+        fallback: fn(Undecodable) -> Event<T>,
     ) -> serde_json::Result<Option<String>> {
         match (self.decode)(json) {
             Ok(Decoded { object, version }) => {
@@ -254,9 +255,7 @@ impl<T> Parser<T> {
             }
             Err(error) => {
                 let Decoded { object, version } = identify(&self.resource, json, error)?;
-                if let Some(fallback) = fallback {
-                    (self.handle)(fallback(object));
-                }
+                (self.handle)(fallback(object));
                 Ok(version)
             }
         }
@@ -269,7 +268,7 @@ impl<T> Sink for Parser<T> {
     }
 
     fn add_listed(&mut self, json: &str) -> serde_json::Result<()> {
-        self.report(json, Event::Listed, Some(Event::ListedUndecodable))?;
+        self.report(json, Event::Listed, Event::ListedUndecodable)?;
         Ok(())
     }
 
@@ -278,11 +277,12 @@ impl<T> Sink for Parser<T> {
     }
 
     fn change(&mut self, json: &str) -> Result<String, FeedError> {
-        self.report(json, Event::Changed, None)?.ok_or(FeedError::NoResourceVersion)
+        self.report(json, Event::Changed, Event::ChangedUndecodable)?
+            .ok_or(FeedError::NoResourceVersion)
     }
 
     fn delete(&mut self, json: &str) -> Result<String, FeedError> {
-        self.report(json, Event::Deleted, Some(Event::DeletedUndecodable))?
+        self.report(json, Event::Deleted, Event::DeletedUndecodable)?
             .ok_or(FeedError::NoResourceVersion)
     }
 

@@ -109,6 +109,11 @@ impl<K> Cache<K> {
         self.untyped
     }
 
+    /// The objects that exist, but are not in the cache because they have never decoded. Handlers are not told of them.
+    pub fn missing(&self) -> Vec<ObjectKey> {
+        self.untyped.missing()
+    }
+
     pub fn len(&self) -> usize {
         self.untyped.len()
     }

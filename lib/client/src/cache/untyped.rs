@@ -1,7 +1,8 @@
 //! The cache itself, compiled once for all kinds: its feeding task, its locks and its handlers.
 
+use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use base::task::{BoxFuture, Panic};
 use tokio::sync::watch;
@@ -13,6 +14,7 @@ use super::index::{AnyIndexer, Index};
 use super::long_work::LongWork;
 use super::object::{Delta, Object};
 use super::terms::Postings;
+use crate::ObjectKey;
 
 type Callback = Box<dyn Fn(&Delta<dyn Object>) + Send + Sync>;
 
@@ -45,9 +47,18 @@ struct Shared {
     /// Locked while a change is applied and passed on, so that every handler gets every change once
     /// and in order. Locked before `index`, never after it.
     handlers: Mutex<Vec<Handler>>,
+    /// Objects that exist, but have never decoded. A key leaves only after the index has changed.
+    missing: Mutex<HashSet<ObjectKey>>,
     long_work: LongWork,
     synced: watch::Sender<bool>,
     position: watch::Sender<u64>,
+}
+
+/// A list that is under way. It shares the objects that have not changed with the cache.
+#[derive(Default)]
+struct Listed {
+    objects: Vec<Arc<dyn Object>>,
+    missing: HashSet<ObjectKey>,
 }
 
 impl AnyCache {
@@ -56,6 +67,7 @@ impl AnyCache {
             kind,
             index: RwLock::default(),
             handlers: Mutex::default(),
+            missing: Mutex::default(),
             long_work: LongWork::default(),
             synced: watch::Sender::new(false),
             position: watch::Sender::new(0),
@@ -70,7 +82,7 @@ impl AnyCache {
     ) -> Self {
         let cache = Self::new(kind);
         let fed = cache.clone();
-        let mut listed = Vec::new();
+        let mut listed = Listed::default();
         let apply = Box::new(move |event| fed.apply(event, &mut listed));
         let feed = follow_decoded(source, Options::default(), decode, apply);
         base::task::spawn(async move {
@@ -79,24 +91,51 @@ impl AnyCache {
         cache
     }
 
-    /// `listed` is the list under way. It shares the objects that have not changed with the cache.
-    fn apply(&self, event: Event<Arc<dyn Object>>, listed: &mut Vec<Arc<dyn Object>>) {
+    fn apply(&self, event: Event<Arc<dyn Object>>, listed: &mut Listed) {
         match event {
-            Event::ListStarted => listed.clear(),
+            Event::ListStarted => *listed = Listed::default(),
             Event::Listed(object) => {
                 let same = self.read(|index| index.same(&object).cloned());
-                listed.push(same.unwrap_or(object));
+                listed.objects.push(same.unwrap_or(object));
             }
-            Event::ListedUndecodable(object) => listed.extend(self.last_state(&object)),
-            Event::ListEnded => self.replace(std::mem::take(listed)),
-            Event::Changed(object) => self.change(|index| index.upsert(object)),
-            Event::Deleted(object) => self.change(|index| index.remove(object)),
+            Event::ListedUndecodable(object) => {
+                if let Some(last) = self.last_state(&object) {
+                    listed.objects.push(last);
+                } else {
+                    self.lock_missing().insert(object.key.clone());
+                    listed.missing.insert(object.key);
+                }
+            }
+            Event::ListEnded => {
+                let Listed { objects, missing } = std::mem::take(listed);
+                self.replace(objects);
+                *self.lock_missing() = missing;
+            }
+            Event::Changed(object) => {
+                self.change(|index| index.upsert(object.clone()));
+                self.clear_missing(&*object);
+            }
+            Event::ChangedUndecodable(object) if self.last_state(&object).is_some() => {}
+            Event::ChangedUndecodable(object) => _ = self.lock_missing().insert(object.key),
+            Event::Deleted(object) => {
+                self.change(|index| index.remove(object.clone()));
+                self.clear_missing(&*object);
+            }
             Event::DeletedUndecodable(object) => {
                 if let Some(last) = self.last_state(&object) {
                     self.change(|index| index.remove(last));
                 }
+                self.lock_missing().remove(&object.key);
             }
             Event::Reached(version) => _ = self.0.position.send_replace(version),
+        }
+    }
+
+    fn clear_missing(&self, object: &dyn Object) {
+        let mut missing = self.lock_missing();
+        // A key costs two allocations.
+        if !missing.is_empty() {
+            missing.remove(&object.key());
         }
     }
 
@@ -119,6 +158,10 @@ impl AnyCache {
 
     pub fn list_namespace(&self, namespace: &str) -> Vec<Arc<dyn Object>> {
         self.read(|index| index.namespace(namespace).cloned().collect())
+    }
+
+    pub fn missing(&self) -> Vec<ObjectKey> {
+        self.lock_missing().iter().cloned().collect()
     }
 
     pub fn len(&self) -> usize {
@@ -200,6 +243,10 @@ impl AnyCache {
 
     fn write(&self) -> RwLockWriteGuard<'_, Index> {
         self.0.long_work.lock(self.0.index.try_write(), || self.0.index.write())
+    }
+
+    fn lock_missing(&self) -> MutexGuard<'_, HashSet<ObjectKey>> {
+        self.0.missing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock_handlers(&self) -> MutexGuard<'_, Vec<Handler>> {

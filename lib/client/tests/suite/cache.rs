@@ -254,13 +254,17 @@ fn undecodable(name: &str, version: &str) -> serde_json::Value {
 async fn a_watch_goes_on_after_an_undecodable_object() {
     let world = start(vec![
         page("5", "", &[undecodable("a", "1"), pod("ns", "b", "2")]),
-        ended_watch(&[event("MODIFIED", undecodable("b", "6"))]),
+        ended_watch(&[
+            event("ADDED", undecodable("c", "6")),
+            event("MODIFIED", undecodable("b", "6")),
+        ]),
         open_watch(&[
             event("MODIFIED", pod("ns", "a", "7")),
             event("DELETED", undecodable("b", "8")),
         ]),
     ]);
     world.expect_changes(&["+b", "+a", "-b"]).await;
+    assert_eq!(world.cache.missing(), [ObjectKey::new("ns", "c")]);
     let seen = world.script.seen();
     assert_eq!(seen.len(), 3, "no second list: {seen:?}");
     assert!(seen[2].query.contains("resourceVersion=6"), "{}", seen[2].query);
@@ -276,5 +280,6 @@ async fn a_list_keeps_the_last_state_of_an_undecodable_object() {
         page("20", "", &[undecodable("a", "10"), successor, pod("ns", "c", "12")]),
     ]);
     world.expect_changes(&["+a", "+b", "-b", "+c"]).await;
+    assert_eq!(world.cache.missing(), [ObjectKey::new("ns", "b")]);
     assert_eq!(world.names(), ["a", "c"]);
 }

@@ -71,7 +71,7 @@ async fn enforce_policies(
     let reported = Reported::default();
     let mut enforcer = Enforcer { client, notices, cluster, policies, wake, reported };
     while !stop.is_cancelled() {
-        let has_policies = !enforcer.policies.is_empty();
+        let has_policies = enforcer.has_policies();
         remember(&enforcer.cluster, has_policies);
         if has_policies {
             enforcer.enforce(stop.child_token()).await;
@@ -87,6 +87,10 @@ async fn enforce_policies(
 }
 
 impl Enforcer {
+    fn has_policies(&self) -> bool {
+        !self.policies.missing().is_empty() || !self.policies.is_empty()
+    }
+
     /// Returns when there is no policy any more.
     async fn enforce(&mut self, stop: CancellationToken) {
         let _ends_the_caches = stop.clone().drop_guard();
@@ -96,15 +100,25 @@ impl Enforcer {
             waking(Cache::start_pruned(api, Selectors::default(), stop.clone(), prune), &self.wake);
         let slices = watch(&self.client, Dns::selectors(), &self.wake, &stop);
         let (mut written, mut own_dns) = (None, self.cluster.dns.subscribe());
-        while !stop.is_cancelled() && !self.policies.is_empty() {
+        while !stop.is_cancelled() && self.has_policies() {
             let listed =
                 async { tokio::join!(pods.synced(), namespaces.synced(), slices.synced()) };
-            match stop.run_until_cancelled(timeout(LIST_TIMEOUT, listed)).await {
+            let listed = stop.run_until_cancelled(timeout(LIST_TIMEOUT, listed)).await;
+            let missing = [self.policies.missing(), pods.missing(), namespaces.missing()].concat();
+            match listed {
                 None => return,
                 Some(Err(_)) => {
                     self.report(Some(format!(
                         "it cannot list pods, namespaces or EndpointSlices; bind the ClusterRoles {ROLE} and system:node-proxier to it"
                     )), vec![]);
+                }
+                // A table without that object could allow what the present one forbids.
+                Some(Ok(_)) if !missing.is_empty() => {
+                    let key = &missing[0];
+                    let failure = format!(
+                        "the former rules stay, because the policy, pod or namespace {key} does not parse; correct or delete it"
+                    );
+                    self.report(Some(failure), vec![]);
                 }
                 Some(Ok(_)) => {
                     let dns = Dns::read(&slices).with(*own_dns.borrow_and_update());
