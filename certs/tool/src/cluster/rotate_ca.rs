@@ -45,6 +45,7 @@ pub(super) const COMMAND: Command = Command {
            cluster, and is refused if a server cannot follow. In a running cluster, switch and retire wait\n\
            up to a minute for all nodes to follow the step before, and are refused if one does not.\n\
            A stopped server refuses both, and --pace, which also needs all nodes to be up.\n\
+           An automatic step waits until all nodes and servers have followed the one before.\n\
            With --cert-dir it reaches no other host:\n\
            announce on one, copy NAME.next.crt, NAME.next.key and sa.next.key to the others, announce\n\
            there; then switch on all, run `{name} renew all` on all, and retire on all.\n\n\

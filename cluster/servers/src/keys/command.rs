@@ -14,6 +14,7 @@ use futures::future::BoxFuture;
 use local::control_planes::{ControlPlanes, IsolatedPlanes};
 use local::data_dir::{self, Entry};
 use run::up::rollover::{Laggard, Servers};
+use run_process::control::Refusal;
 
 use super::followers::Followers;
 use super::order::Order;
@@ -106,8 +107,11 @@ pub fn ask_servers(
     Box::pin(async move {
         let others = Others::new(&pki, &urls)?;
         let answers = others.send(kind, &Order::Probe).await;
-        let answers = answers
-            .context("it waits until every server is up and runs this release, or is removed")?;
+        // An earlier release takes its steps by the clock. Waiting for it would split the servers' trust.
+        if answers.as_ref().is_err_and(is_from_earlier_release) {
+            return Ok(Servers { laggards: Vec::new(), is_taken: true });
+        }
+        let answers = answers.context("it waits until every server is up or is removed")?;
         let own = Standing::read(&pki, kind)?;
         let mut servers = Servers::default();
         for (url, other) in answers {
@@ -122,6 +126,11 @@ pub fn ask_servers(
         }
         Ok(servers)
     })
+}
+
+/// Earlier releases lack the route for changes of keys.
+fn is_from_earlier_release(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.code == 404)
 }
 
 /// The servers on other hosts.
