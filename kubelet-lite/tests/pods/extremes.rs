@@ -26,6 +26,9 @@ const COMBINATIONS: (usize, usize) = (4, 4);
 const SKIPPED: [&str; 5] =
     ["ObjectMeta", "PodTemplateSpec", "HTTPGetAction", "TCPSocketAction", "GRPCAction"];
 
+/// The beginnings of the names of the objects with extreme values.
+const NAMES: [&str; 3] = ["sample", "one-", "some-"];
+
 /// Length of long strings and lists. The test of limits on a real node has the largest ones, in fewer fields.
 const LONG_BYTES: usize = 16 << 10;
 const LONG_LIST: usize = 300;
@@ -300,6 +303,11 @@ async fn try_kinds(extremes: Extremes) -> Vec<String> {
         PANICS.lock().unwrap().push(panic.to_string());
         print(panic);
     }));
+    // A cache skips an object that it cannot decode, and only its warning tells.
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let subscriber = tracing_subscriber::fmt().with_env_filter("client::cache=warn");
+    // Tests that share a process share the first subscriber.
+    _ = subscriber.with_writer(log.reopen().expect("writable")).try_init();
     let seed: u64 = std::env::var("CORACLE_SEED").map_or(1, |text| text.parse().expect("a number"));
     let mut random = StdRng::seed_from_u64(seed);
 
@@ -325,5 +333,10 @@ async fn try_kinds(extremes: Extremes) -> Vec<String> {
     end_pods(&cluster).await;
     let panics = PANICS.lock().unwrap().clone();
     assert!(panics.is_empty(), "with CORACLE_SEED={seed}: {panics:#?}");
+    let warnings = std::fs::read_to_string(log).expect("readable");
+    let is_skipped = |line: &&str| {
+        line.contains("does not parse") && NAMES.iter().any(|name| line.contains(name))
+    };
+    assert_eq!(warnings.lines().find(is_skipped), None, "with CORACLE_SEED={seed}");
     untouched
 }
