@@ -3,7 +3,7 @@
 //! A [`command`] is an entry of the log. [`mvcc`] applies it to the keys and leases, to the users and roles of
 //! [`auth`] and to the [`alarm`]s, and answers with a [`Reply`]. [`values`] keeps large values in a file, and
 //! [`watch`] delivers the changes. Nothing here knows Raft, the write-ahead log or a socket: the crate `store` adds
-//! them. That crate is optimized for size, and this one for speed.
+//! them.
 
 #[macro_use]
 mod failpoint;

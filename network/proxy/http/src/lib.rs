@@ -6,7 +6,7 @@
 //! ```
 //!
 //! This crate knows no Kubernetes object. The crate `proxy` builds the routes, and chooses a rule and an endpoint for
-//! each request. The two are separate so that only the code which handles a message's bytes is optimized for speed.
+//! each request.
 
 pub mod asked;
 pub mod download;
