@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use objects::view::view;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::time::Time;
 use super::types::ResourceRequirements;
@@ -99,6 +99,7 @@ pub struct ContainerStatus {
     pub state: State,
     pub last_state: State,
     pub ready: bool,
+    #[serde(deserialize_with = "count")]
     pub restart_count: u32,
     pub image: String,
     pub image_id: String,
@@ -112,6 +113,12 @@ pub struct ContainerStatus {
     pub resources: Option<ResourceRequirements>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub volume_mounts: Vec<super::mount_status::MountStatus>,
+}
+
+/// Reads a negative count as 0, since the API accepts one in a status.
+fn count<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
+    let written = Option::<i64>::deserialize(deserializer)?.unwrap_or(0);
+    Ok(u32::try_from(written).unwrap_or(0))
 }
 
 /// At most one is set; none if the state is unknown.

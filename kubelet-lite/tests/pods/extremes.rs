@@ -337,6 +337,7 @@ async fn try_kinds(extremes: Extremes) -> Vec<String> {
     let is_skipped = |line: &&str| {
         line.contains("does not parse") && NAMES.iter().any(|name| line.contains(name))
     };
-    assert_eq!(warnings.lines().find(is_skipped), None, "with CORACLE_SEED={seed}");
+    let skipped: Vec<&str> = warnings.lines().filter(is_skipped).collect();
+    assert!(skipped.is_empty(), "with CORACLE_SEED={seed}:\n{}", skipped.join("\n"));
     untouched
 }
