@@ -22,7 +22,9 @@ use crate::admission::with_annotations;
 use crate::call::Call;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::{End, Labels, note_end, with_notes};
-use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
+use crate::negotiation::{
+    Accept, GzipClient, compress, compress_watch, encode_as, indent, wants_pretty,
+};
 use crate::request::{self, Head, Path, Query, verb};
 use crate::response::{Reply, status_response, warnings};
 use crate::state::State;
@@ -72,7 +74,7 @@ async fn respond(
         .or_else(|| HeaderValue::from_str(&state.registry.sources.uid()).ok());
     let accept = request.headers().get(ACCEPT).cloned();
     let pretty = wants_pretty(query.get("pretty"), request.headers());
-    let gzip = accepts_gzip(request.headers());
+    let gzip = GzipClient::of(&request);
     let labels = Labels::of(&request, verb, &path, &query);
     let mut passage = Passage::new(audit_id.clone(), span);
     let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb, &mut passage));
@@ -92,7 +94,11 @@ async fn respond(
     }
     if !is_verbatim && (failed || !is_long_running(verb, &path)) {
         response = if pretty { indent(response) } else { response };
-        response = if gzip { compress(response).await } else { response };
+        if let Some(client) = gzip {
+            response = compress(response, client).await;
+        }
+    } else if let Some(client) = gzip {
+        response = compress_watch(response, client);
     }
     if let Some(audit_id) = audit_id {
         response.headers_mut().insert(AUDIT_ID, audit_id);

@@ -5,7 +5,7 @@ mod content_type;
 mod encode;
 mod event;
 mod gzip;
-mod gzip_stream;
+mod gzip_member;
 mod pretty;
 mod yaml;
 
@@ -13,6 +13,5 @@ pub use accept::{Accept, Form, MediaType};
 pub use content_type::{PatchType, body_format};
 pub use encode::{encode_as, refused as not_encodable};
 pub use event::event;
-pub use gzip::{accepts_gzip, compress, mark_compressed};
-pub use gzip_stream::compress_events;
+pub use gzip::{BeginsWithList, GzipClient, compress, compress_watch};
 pub use pretty::{indent, wants_pretty};

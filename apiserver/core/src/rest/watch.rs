@@ -16,7 +16,7 @@ use super::list_options::{ListOptions, ReadAt, WatchStart};
 use super::read::{page, wait_for_latest};
 use crate::call::Call;
 use crate::filter::Filter;
-use crate::negotiation::{Form, MediaType, accepts_gzip, compress_events, mark_compressed};
+use crate::negotiation::{BeginsWithList, Form, MediaType};
 use crate::registry::Kind;
 use crate::response::{Reply, json_response};
 use crate::watch::{Beginning, Projection, Renderer, Tap, WatchStream, batches, events};
@@ -75,13 +75,11 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>, projection: Option<Projection>
     if websocket::is_asked(&call.headers) {
         return websocket::answer_events(call, is_protobuf, events);
     }
-    let mut response = json_response(200, Body::empty());
-    *response.body_mut() = if start.marks_end && accepts_gzip(&call.headers) {
-        mark_compressed(response.headers_mut());
-        compress_events(batches(events))
-    } else {
-        Body::from_stream(batches(events).map(Ok::<_, Infallible>))
-    };
+    let body = Body::from_stream(batches(events).map(Ok::<_, Infallible>));
+    let mut response = json_response(200, body);
+    if start.marks_end {
+        response.extensions_mut().insert(BeginsWithList);
+    }
     if is_protobuf {
         response.headers_mut().insert(CONTENT_TYPE, PROTOBUF_STREAM);
     }

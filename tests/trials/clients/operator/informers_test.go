@@ -28,6 +28,9 @@ func onlyWatchLists(t *testing.T, encoding string) *rest.Config {
 	config := ctrl.GetConfigOrDie()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return transport(func(request *http.Request) (*http.Response, error) {
+			// A client on the server's own machine would get no compression.
+			request = request.Clone(request.Context())
+			request.Header.Set("X-Forwarded-For", "192.0.2.1")
 			response, err := next.RoundTrip(request)
 			if err == nil && !(request.URL.Query().Has("sendInitialEvents") && response.Uncompressed &&
 				strings.Contains(response.Header.Get("Content-Type"), encoding)) {
