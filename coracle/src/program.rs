@@ -137,6 +137,7 @@ fn run_certs(program: certs_tool::Program, words: Vec<OsString>) -> ExitCode {
     let host = certs_tool::Host {
         choose_cluster: Some(crate::choice::for_certs),
         change_keys: node::CHANGE_KEYS,
+        is_data_dir: Some(local::data_dir::exists),
         node_name: local::node_name::host_name(),
         address: Some(local::address::advertised_address(std::net::Ipv4Addr::UNSPECIFIED.into())),
     };

@@ -367,7 +367,8 @@ fn a_paced_step_waits_for_a_node_unless_it_is_forced() {
             .run("coracle status >status || :; grep 'waits for these: node dead is down' status")
             .succeeded()
     });
-    shell.ok("test -e data/pki/ca.next.key");
+    shell.ok("ln -s data/pki link; coracle certs init --cert-dir link 2>notes");
+    shell.ok("grep 'switch of the CA ca is due' notes; test -e data/pki/ca.next.key");
     shell.ok("coracle certs rotate-ca ca --pace 3s --force");
     eventually("the retirement", || shell.run("test ! -e data/pki/ca.rollover").succeeded());
     shell.ok("coracle down");

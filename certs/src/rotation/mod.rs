@@ -25,9 +25,11 @@
 //! By default an authority waits for the lifetime of a leaf after each step: by then all kubeconfigs
 //! that trust only the old authority, and all leaves that it signed, have expired. For several hosts
 //! that share an authority each step is taken by command on all of them ([`Pace::ByHand`]).
+//! A round leaves a switch or a retirement that is due to its caller ([`HeldStep`]).
 
 mod advance;
 mod expiry;
+mod held;
 mod lock;
 mod phase;
 mod record;
@@ -41,6 +43,7 @@ mod service_accounts;
 
 pub use advance::advance;
 pub use expiry::{Expiry, expiries};
+pub use held::HeldStep;
 pub(crate) use lock::Lock;
 pub use phase::{Next, Phase, Step, next};
 pub use record::{Pace, Record};

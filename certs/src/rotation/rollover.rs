@@ -54,6 +54,12 @@ impl<'a> Rollover<'a> {
         self.authority.validity()
     }
 
+    /// The latest expiry among the trusted certificates that do not sign.
+    pub(super) fn end_of_others(&self) -> Option<OffsetDateTime> {
+        let all = self.authority.bundle().certificates().iter();
+        all.filter(|one| *one != self.authority.signer()).map(|one| one.not_after()).max()
+    }
+
     pub fn phase(&self) -> Phase {
         self.phase
     }

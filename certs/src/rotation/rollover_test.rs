@@ -66,7 +66,12 @@ fn every_presented_certificate_is_trusted_over_years() {
         now = last.next;
         let former = last;
         last = run(directory, now);
-        steps.extend(last.steps.iter().filter(|(kind, _)| *kind == AuthorityKind::Etcd));
+        steps.append(&mut last.steps);
+        for held in std::mem::take(&mut last.held) {
+            assert!(held.take(directory, now).expect("a step"));
+            steps.push((held.kind, held.step));
+            last = run(directory, now);
+        }
         // Processes that have reloaded the files and those that have not accept each other.
         let pairs = [&last.pki.apiserver_kubelet_client, &former.pki.apiserver_kubelet_client];
         for bundle in [last.pki.ca.certificate_pem(), former.pki.ca.certificate_pem()] {
@@ -79,11 +84,43 @@ fn every_presented_certificate_is_trusted_over_years() {
         }
         assert!(last.expiries.iter().all(|one| one.validity.not_after > now), "at {now}");
     }
+    steps.retain(|(kind, _)| *kind == AuthorityKind::Etcd);
     assert!(steps.len() >= 9, "{steps:?}");
     for (at, (_, step)) in steps.iter().enumerate() {
         assert_eq!(*step, Step::ALL[at % 3]);
     }
     assert_ne!(founder, last.pki.ca.certificate_pem());
+}
+
+#[test]
+fn a_round_takes_a_due_step_only_near_the_end_of_the_authority() {
+    let directory = tempfile::tempdir().expect("temporary directory");
+    let directory = directory.path();
+    let kind = AuthorityKind::Kubernetes;
+    let day = |days: i64| begin() + Duration::days(days);
+    let announce = |now: OffsetDateTime| {
+        let pace = Some(Pace::Every(Duration::HOUR));
+        super::advance(directory, kind, &settings(), Step::Announce, pace, now).expect("announced");
+    };
+    run(directory, begin());
+    announce(day(30));
+    let overtaken = run(directory, day(31)).held[0];
+    announce(day(31));
+    assert!(!overtaken.take(directory, day(31)).expect("readable"), "there is a new time");
+
+    // The first authority expires on day 60.
+    for (days, step, is_held) in [
+        (32, Step::Switch, true),
+        (56, Step::Switch, true),
+        (58, Step::Switch, false),
+        (59, Step::Retire, true),
+        (61, Step::Retire, false),
+    ] {
+        let round = run(directory, day(days));
+        assert_eq!(round.held.iter().any(|held| held.kind == kind), is_held, "day {days}");
+        assert_eq!(round.steps.contains(&(kind, step)), !is_held, "day {days}");
+        assert!(round.next > day(days), "there is no busy loop");
+    }
 }
 
 #[test]

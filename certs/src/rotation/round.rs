@@ -6,6 +6,7 @@ use std::path::Path;
 use time::{Duration, OffsetDateTime};
 
 use super::expiry::{Expiry, expiries};
+use super::held::HeldStep;
 use super::lock::Lock;
 use super::phase::{Next, Phase, Step};
 use super::redate::redate;
@@ -22,13 +23,15 @@ pub struct Round {
     pub pki: ClusterPki,
     /// Rollover steps that were taken.
     pub steps: Vec<(AuthorityKind, Step)>,
+    /// Rollover steps that are due, and wait for nodes and servers.
+    pub held: Vec<HeldStep>,
     pub expiries: Vec<Expiry>,
     /// Time of the next round.
     pub next: OffsetDateTime,
 }
 
-/// Gives new dates to own authorities that are not valid at `now`, takes the rollover steps that are due,
-/// then issues leaves that are missing, due or signed by a former authority.
+/// Gives new dates to own authorities that are not valid at `now`, takes the rollover steps that are due
+/// and need not be held, then issues leaves that are missing, due or signed by a former authority.
 /// Idempotent: a second round at the same time changes nothing.
 ///
 /// Fails with the list of certificates that an external authority has to sign first.
@@ -66,12 +69,17 @@ fn perform(
 ) -> Result<Round, Error> {
     let _lock = Lock::take(directory)?;
     let mut steps = Vec::new();
+    let mut held = Vec::new();
     for kind in AuthorityKind::ALL {
         redate(directory, kind, settings, now)?;
         let rollover = Rollover::read(directory, kind, settings, now)?;
         let Some(rollover) = rollover else { continue };
         rollover.remove_stale_record()?;
         if let Next::Now(step) = rollover.next(now) {
+            if let Some(waiting) = HeldStep::new(kind, step, &rollover, now) {
+                held.push(waiting);
+                continue;
+            }
             // All steps of a rollover have the pace of the first.
             let pace = match rollover.phase() {
                 Phase::Settled => rollover.default_pace(now),
@@ -88,7 +96,8 @@ fn perform(
     let mut next = now + MAX_INTERVAL;
     for kind in AuthorityKind::ALL {
         let rollover = Rollover::read(directory, kind, settings, now)?;
-        let time = rollover.and_then(|rollover| rollover.next(now).time(now));
+        let due = rollover.and_then(|rollover| rollover.next(now).time(now));
+        let time = held.iter().find(|one| one.kind == kind).map(|one| one.deadline).or(due);
         next = time.map_or(next, |time| next.min(time));
     }
     for expiry in expiries.iter().filter(|expiry| expiry.renewable) {
@@ -100,7 +109,7 @@ fn perform(
     }
     let beginnings = expiries.iter().map(|expiry| expiry.validity.not_before);
     let next = beginnings.filter(|begin| *begin > now).fold(next, OffsetDateTime::min);
-    Ok(Round { pki, steps, expiries, next })
+    Ok(Round { pki, steps, held, expiries, next })
 }
 
 /// Delay of a renewal by up to a thirtieth of the lifetime, so that hosts that were set up together do not

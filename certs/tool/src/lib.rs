@@ -132,6 +132,8 @@ pub struct Host {
     pub choose_cluster: Option<ChooseCluster>,
     /// Without it a command changes one PKI alone.
     pub change_keys: Option<ChangeKeys>,
+    /// Recognizes the data directory of a cluster, which takes the automatic steps of its rollovers itself.
+    pub is_data_dir: Option<fn(&std::path::Path) -> bool>,
     /// This host's name as a node of a cluster.
     pub node_name: String,
     /// Address at which other hosts reach this one.

@@ -276,7 +276,7 @@ fn check_keys(pki: &Path) -> anyhow::Result<()> {
 }
 
 /// Takes the lock under which `certs` changes a PKI, with a bound on the wait.
-pub fn lock(pki: &Path) -> anyhow::Result<File> {
+fn lock(pki: &Path) -> anyhow::Result<File> {
     let path = pki.join(".lock");
     let file = File::options().append(true).create(true).mode(files::PRIVATE).open(&path);
     let file = file.with_context(cannot("open", &path))?;

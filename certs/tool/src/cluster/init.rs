@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::Context;
-use certs::cluster::{LEAVES, Place};
-use certs::rotation::round;
+use certs::cluster::{ClusterPki, HostNames, LEAVES, Place, Settings};
+use certs::rotation::{HeldStep, round};
 use time::OffsetDateTime;
 
 use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, layout};
@@ -54,9 +54,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     }
     let (layout, host, settings) =
         (layout(call, Effect::Creates)?, host_names(call)?, settings(call)?);
-    // The round locks the directory, so a running cluster does not interfere.
-    let round = round(&layout.pki, &host, &settings, OffsetDateTime::now_utc());
-    let pki = round.context("the PKI is not complete")?.pki;
+    let pki = complete(call, &layout.pki, &host, settings).context("the PKI is not complete")?;
     print_best_effort(&format!("the PKI is complete: {}", layout.pki.display()));
     let Some(directory) = kubeconfigs else { return Ok(()) };
     let server = call.flags.text(SERVER).map_or_else(|| server_of(&host), str::to_owned);
@@ -68,4 +66,43 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Runs a round, which locks the directory, so a running cluster does not interfere.
+fn complete(
+    call: &Call<'_>,
+    pki: &Path,
+    host: &HostNames,
+    mut settings: Settings,
+) -> anyhow::Result<ClusterPki> {
+    let has_cluster = has_cluster(call, pki);
+    // Only the cluster knows whether this host may begin a rollover.
+    settings.shares_authorities = has_cluster;
+    let now = OffsetDateTime::now_utc();
+    let first = round(pki, host, &settings, now)?;
+    if has_cluster || first.held.is_empty() {
+        first.held.iter().for_each(note_held);
+        return Ok(first.pki);
+    }
+    // No other process would ever take these steps, and there is no node to ask.
+    for held in &first.held {
+        held.take(pki, now)?;
+    }
+    Ok(round(pki, host, &settings, now)?.pki)
+}
+
+/// True if the PKI is that of a data directory. kubeadm's `/etc/kubernetes/pki` is a link to one.
+fn has_cluster(call: &Call<'_>, pki: &Path) -> bool {
+    let Some(is_data_dir) = call.host.is_data_dir else { return false };
+    let is_in_data_dir = |pki: &Path| pki.ends_with("pki") && is_data_dir(base::file::parent(pki));
+    is_in_data_dir(pki) || pki.canonicalize().is_ok_and(|target| is_in_data_dir(&target))
+}
+
+fn note_held(held: &HeldStep) {
+    let authority = held.kind.name();
+    let step = held.step.name();
+    eprintln!(
+        "note: the step {step} of the CA {authority} is due. The running cluster takes it once all nodes and \
+         servers have followed; to take it yourself, run `coracle certs rotate-ca {authority} --step {step}`"
+    );
 }

@@ -39,6 +39,23 @@ fn keys_are_private(directory: &Path) {
 }
 
 #[test]
+fn init_finishes_the_rollover_of_a_pki_without_a_cluster() {
+    let dir = dir();
+    dir.ours(INIT);
+    let former = certificate(&dir, "pki/ca.crt");
+    dir.ours("rotate-ca ca --cert-dir pki --pace 1h");
+    for last in ["announce", "switch"] {
+        dir.write(
+            "pki/ca.rollover",
+            format!("step {last}\nsince 2020-01-01T00:00:00Z\npace 3600\n"),
+        );
+        dir.ours(INIT);
+        assert!(certificate(&dir, "pki/apiserver.crt").verify_issued_by(&former).is_err());
+    }
+    assert!(!dir.path("pki/ca.rollover").exists());
+}
+
+#[test]
 fn a_pki_is_created_listed_and_renewed() {
     let dir = dir();
     dir.ours(&format!("{INIT} --key-algorithm RSA-2048 --kubeconfig-dir ."));

@@ -214,7 +214,6 @@ fn attempt_round(
     current: Option<(&ClusterPki, IpAddr)>,
 ) -> anyhow::Result<(Round, Vec<Stamp>)> {
     let now = OffsetDateTime::now_utc();
-    config.due_steps.postpone(&config.pki, &config.settings, now)?;
     let authorities = authority_stamps(&config.pki);
     let round = match current {
         Some((current, address)) => {
@@ -230,6 +229,7 @@ fn attempt_round(
         }
         None => round(&config.pki, &config.host, &config.settings, now)?,
     };
+    config.due_steps.set(&round.held);
     round.pki.ensure_admin_kubeconfig(&config.kubeconfig, &config.server)?;
     if let Some(copy) = &config.kubeconfig_copy {
         copy.refresh(&config.kubeconfig)?;

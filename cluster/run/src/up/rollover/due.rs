@@ -1,137 +1,53 @@
-//! The switches and retirements whose time has come.
-//!
-//! A round of the rotation would take them by the clock, also during a start, when no node can be asked. They are
-//! therefore postponed before each round, and left to the [`Pacer`](super::Pacer). Only the time in the rollover's
-//! record changes, so a step is due again soon after a restart.
+//! The switches and retirements that the rounds of the rotation hold, on their way to the [`Pacer`](super::Pacer).
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use anyhow::Context;
-use certs::cluster::{AuthorityKind, Settings, Validity};
-use certs::rotation::{Next, Pace, Phase, Rollover, Step};
+use certs::rotation::HeldStep;
 use certs::x509::Certificate;
-use local::control_planes::lock;
-use time::{Duration, OffsetDateTime};
+use tokio::sync::watch;
 
-use crate::up::node_trust::signer;
-
-const POSTPONEMENT: Duration = Duration::seconds(30);
-/// No step waits this close to the end of the signing CA, which would lock out all nodes.
-const EXPIRY_MARGIN: Duration = Duration::days(7);
 /// In `pki/`: the successor whose rollover was begun with `--pace` and `--force`.
 const FORCED: &str = "ca.forced";
 
 #[derive(Clone, Copy)]
 pub(super) struct DueStep {
-    pub kind: AuthorityKind,
-    pub step: Step,
-    /// The time of the first postponement.
+    pub held: HeldStep,
+    /// The time of the first round that has held it.
     pub since: Instant,
-    pace: Pace,
-    /// The phase after the last postponement. Any other means that a command has intervened.
-    phase: Phase,
 }
 
 #[derive(Clone, Default)]
-pub struct DueSteps(Arc<Mutex<Vec<DueStep>>>);
+pub struct DueSteps(watch::Sender<Vec<DueStep>>);
 
 impl DueSteps {
-    fn steps(&self) -> MutexGuard<'_, Vec<DueStep>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Replaces the steps with those that the last round has held.
+    pub fn set(&self, held: &[HeldStep]) {
+        self.0.send_modify(|steps| {
+            steps.retain(|due| held.contains(&due.held));
+            for &held in held {
+                if steps.iter().all(|due| due.held != held) {
+                    steps.push(DueStep { held, since: Instant::now() });
+                }
+            }
+        });
+    }
+
+    pub(super) fn remove(&self, held: HeldStep) {
+        self.0.send_modify(|steps| steps.retain(|due| due.held != held));
     }
 
     pub(super) fn list(&self) -> Vec<DueStep> {
-        self.steps().clone()
+        self.0.borrow().clone()
     }
 
-    /// Postpones the steps that a round at `now` would take, and forgets those that a command has overtaken. Blocks.
-    pub fn postpone(
-        &self,
-        pki: &Path,
-        settings: &Settings,
-        now: OffsetDateTime,
-    ) -> anyhow::Result<()> {
-        for kind in AuthorityKind::ALL {
-            if !pki.join(format!("{}.rollover", kind.path())).exists() {
-                self.steps().retain(|due| due.kind != kind);
-                continue;
-            }
-            let _lock = lock(pki)?;
-            let Some(rollover) = Rollover::read(pki, kind, settings, now)? else { continue };
-            self.steps().retain(|due| due.kind != kind || due.phase == rollover.phase());
-            let Next::Now(step) = rollover.next(now) else { continue };
-            let (last, pace) = match rollover.phase() {
-                Phase::Settled => continue,
-                Phase::Announced { pace, .. } => (Step::Announce, pace),
-                Phase::Switched { pace, .. } => (Step::Switch, pace),
-            };
-            let Pace::Every(pause) = pace else { continue };
-            if is_expiring(&rollover.validity(), now) || is_half_taken(pki, kind, step) {
-                continue;
-            }
-            if step == Step::Retire && have_former_expired(pki, kind, now)? {
-                continue;
-            }
-            // Repeating the last step changes only its time.
-            rollover.take(last, pace, now - pause + POSTPONEMENT)?;
-            let phase =
-                Rollover::read(pki, kind, settings, now)?.context("the CA is gone")?.phase();
-            let mut steps = self.steps();
-            match steps.iter_mut().find(|due| due.kind == kind) {
-                Some(due) => due.phase = phase,
-                None => steps.push(DueStep { kind, step, since: Instant::now(), pace, phase }),
-            }
-        }
-        Ok(())
+    /// Returns once there is a step.
+    pub(super) async fn wait(&self) {
+        let mut receiver = self.0.subscribe();
+        // The channel cannot close, because `self` is a sender.
+        let _ = receiver.wait_for(|steps| !steps.is_empty()).await;
     }
-
-    /// Takes a step of [`Self::list`]. Returns false if a command has intervened. Blocks.
-    pub(super) fn take(
-        &self,
-        pki: &Path,
-        checked: DueStep,
-        now: OffsetDateTime,
-    ) -> anyhow::Result<bool> {
-        let DueStep { kind, step, since, pace, .. } = checked;
-        let _lock = lock(pki)?;
-        let settings = Settings::default();
-        let rollover = Rollover::read(pki, kind, &settings, now)?.context("the CA is gone")?;
-        let is_same = |due: &DueStep| due.kind == kind && due.since == since;
-        let is_due = self.steps().iter().any(|due| is_same(due) && due.phase == rollover.phase());
-        if is_due {
-            rollover.take(step, pace, now)?;
-        }
-        self.steps().retain(|due| !is_same(due));
-        Ok(is_due)
-    }
-}
-
-/// A short-lived CA has a twentieth of its lifetime as the margin.
-fn is_expiring(validity: &Validity, now: OffsetDateTime) -> bool {
-    let lifetime = validity.not_after - validity.not_before;
-    validity.not_after - now < EXPIRY_MARGIN.min(lifetime / 20)
-}
-
-/// True if only the signing CA is still valid, so that a retirement locks nobody out.
-fn have_former_expired(
-    pki: &Path,
-    kind: AuthorityKind,
-    now: OffsetDateTime,
-) -> anyhow::Result<bool> {
-    let text = base::textfile::read(&pki.join(format!("{}.crt", kind.path())))?;
-    let signer = signer(pki, kind);
-    let all = Certificate::all_from_pem(&text)?;
-    Ok(all.iter().all(|one| Some(one) == signer.as_ref() || one.not_after() <= now))
-}
-
-/// True after a crash within a switch. Repeating the announcement would generate a key that other servers lack.
-fn is_half_taken(pki: &Path, kind: AuthorityKind, step: Step) -> bool {
-    kind == AuthorityKind::Kubernetes
-        && step == Step::Switch
-        && pki.join("sa.key").exists()
-        && !pki.join("sa.next.key").exists()
 }
 
 /// Notes whether the automatic steps of the present rollover may lock nodes out.
@@ -154,49 +70,44 @@ fn newest_authority(pki: &Path) -> anyhow::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use certs::rotation::{advance, round};
+    use certs::cluster::{AuthorityKind, Settings};
+    use certs::rotation::{Pace, Step, advance, round};
+    use futures::FutureExt;
+    use time::{Duration, OffsetDateTime};
 
     use super::*;
 
     #[test]
-    fn a_round_takes_a_due_step_only_near_the_end_of_the_authority() -> anyhow::Result<()> {
+    fn held_steps_wake_the_pacer_and_are_forced_for_one_rollover() -> anyhow::Result<()> {
         let scratch = tempfile::tempdir()?;
         let pki = scratch.path().join("pki");
         certs::ClusterPki::ensure(&pki, &Default::default())?;
         let settings = Settings::default();
-        let kind = AuthorityKind::Kubernetes;
         let due = DueSteps::default();
         let announce = |now: OffsetDateTime| {
-            advance(&pki, kind, &settings, Step::Announce, Some(Pace::Every(Duration::HOUR)), now)
+            let pace = Some(Pace::Every(Duration::HOUR));
+            advance(&pki, AuthorityKind::Kubernetes, &settings, Step::Announce, pace, now)
         };
-        let round_takes_step = |now: OffsetDateTime| {
-            due.postpone(&pki, &settings, now)?;
-            let steps = round(&pki, &Default::default(), &settings, now)?.steps;
-            anyhow::Ok(steps.iter().any(|(taken, _)| *taken == kind))
+        let wakes_pacer = |now: OffsetDateTime| {
+            due.set(&round(&pki, &Default::default(), &settings, now)?.held);
+            anyhow::Ok(due.wait().now_or_never().is_some())
         };
         let mut now = OffsetDateTime::now_utc();
         announce(now)?;
         set_forced(&pki, true)?;
-        now += Duration::HOUR;
-        assert!(!round_takes_step(now)?);
-        announce(now)?;
-        assert!(!due.take(&pki, due.list()[0], now)?, "the command has set a new time");
-
         for step in [Step::Switch, Step::Retire] {
-            for _ in ["due", "due again"] {
-                now += Duration::HOUR;
-                assert!(!round_takes_step(now)?);
-            }
-            assert_eq!(due.list()[0].step, step);
+            assert!(!wakes_pacer(now)?);
+            now += Duration::HOUR;
+            assert!(wakes_pacer(now)?);
+            let DueStep { held, since } = due.list()[0];
+            assert!(wakes_pacer(now)?);
+            assert_eq!(due.list()[0].since, since, "a further round does not restart the wait");
+            assert_eq!(held.step, step);
             assert!(is_forced(&pki));
-            assert!(due.take(&pki, due.list()[0], now)?);
+            assert!(held.take(&pki, now)?);
         }
-        now += settings.authority_lifetime - Duration::DAY;
         announce(now)?;
-        assert!(!is_forced(&pki), "--force holds for one rollover");
-        assert!(round_takes_step(now + Duration::HOUR)?, "the switch before the expiry");
-        assert!(!round_takes_step(now + Duration::hours(2))?);
-        assert!(round_takes_step(now + Duration::days(2))?, "the retirement after it");
+        assert!(!is_forced(&pki));
         Ok(())
     }
 }

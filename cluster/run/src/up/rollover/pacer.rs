@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use certs::cluster::AuthorityKind;
-use certs::rotation::Step;
+use certs::rotation::{HeldStep, Step};
 use futures::future::BoxFuture;
 use local::control_planes::ControlPlanes;
 use local::reserve;
@@ -17,6 +17,7 @@ use super::machine::Machine;
 use super::nodes::{FOLLOW_TIMEOUT, Goal, Laggard, describe};
 use crate::up::rotation::report_step;
 
+/// The pause before each check while a step is due.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A shorter wait is normal. A longer one is reported, and then checked only this often.
 const LONG_WAIT: Duration = Duration::from_secs(5);
@@ -47,7 +48,13 @@ impl Pacer {
     pub async fn run(self) {
         let mut is_reported = false;
         loop {
-            tokio::time::sleep(if is_reported { LONG_WAIT } else { CHECK_INTERVAL }).await;
+            // A reported fault has to be withdrawn even if its step is no longer due.
+            if is_reported {
+                tokio::time::sleep(LONG_WAIT).await;
+            } else {
+                self.due.wait().await;
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
             let faults = self.take_steps().await;
             if is_reported || !faults.is_empty() {
                 is_reported = !faults.is_empty();
@@ -66,12 +73,13 @@ impl Pacer {
         let mut faults = Vec::new();
         for (due, mut outcome) in checked {
             if outcome.is_ok() {
-                outcome = self.take(due).await;
+                outcome = self.take(due.held).await;
             }
             if let Err(error) = outcome
                 && due.since.elapsed() >= LONG_WAIT
             {
-                let subject = format!("the step {} of the CA {}", due.step.name(), due.kind.name());
+                let HeldStep { kind, step, .. } = due.held;
+                let subject = format!("the step {} of the CA {}", step.name(), kind.name());
                 faults.push(Fault::new(&subject, "RolloverWaiting", &format!("{error:#}")));
             }
         }
@@ -80,7 +88,7 @@ impl Pacer {
 
     /// Fails with those whom the step could lock out.
     async fn check(&self, due: DueStep) -> anyhow::Result<()> {
-        let DueStep { kind, step, since, .. } = due;
+        let DueStep { held: HeldStep { kind, step, .. }, since } = due;
         let data_dir = base::file::parent(&self.pki);
         let planes = ControlPlanes::read(data_dir)?;
         let mut machine = Machine::read(data_dir, &planes)?;
@@ -111,17 +119,17 @@ impl Pacer {
         Ok(())
     }
 
-    async fn take(&self, due: DueStep) -> anyhow::Result<()> {
-        let steps = self.due.clone();
+    async fn take(&self, held: HeldStep) -> anyhow::Result<()> {
         let pki = self.pki.clone();
         let taking = base::task::spawn_blocking(move || {
             reserve::spend_on(base::file::parent(&pki), || {
-                steps.take(&pki, due, OffsetDateTime::now_utc())
+                anyhow::Ok(held.take(&pki, OffsetDateTime::now_utc())?)
             })
         });
         if taking.await?? {
-            report_step(&self.reporter.events, due.kind, due.step);
+            report_step(&self.reporter.events, held.kind, held.step);
         }
+        self.due.remove(held);
         Ok(())
     }
 }
