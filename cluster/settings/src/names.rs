@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::declaration::{self, Declaration, Declared, Effect, Scope};
+use crate::declaration::{self, Address, Declaration, Declared, Effect, Scope};
 
 /// The [`Key`] of a setting, as in `key!("data-dir")`. A name that no field declares does not compile.
 #[macro_export]
@@ -60,6 +60,10 @@ impl<'a> Key<'a> {
 
     pub fn scope(self) -> Option<Scope> {
         self.declaration().map(|setting| setting.scope)
+    }
+
+    pub fn address(self) -> Option<Address> {
+        self.declaration()?.address
     }
 
     /// True if the setting is a field of `T`, or of a struct within it.

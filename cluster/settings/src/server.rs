@@ -75,6 +75,7 @@ pub struct ServerFlags {
     /// A free address of the servers' subnet, used as the API's virtual IP; the same on all
     #[arg(long, value_name = "IP", value_parser = unicast)]
     #[setting(topic = Cluster, common(Server))]
+    #[setting(address = Announced)]
     pub vip: Option<IpAddr>,
     /// Address of the `coracle witness` with which either of two servers can continue alone; the same on both
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "etcd_servers", value_parser = host_and_port)]

@@ -54,8 +54,17 @@ impl Cluster {
         })
     }
 
-    /// `None` also for a damaged record, for which the requested flags stand in.
+    /// The record without the addresses of an original.
     fn recorded(&self) -> Option<Recorded> {
+        let mut last = self.whole_record()?;
+        if let Some(former) = &last.former_place {
+            self.leave_addresses_to(former, &mut last.record.values);
+        }
+        Some(last)
+    }
+
+    /// `None` also for a damaged record, for which the requested flags stand in.
+    fn whole_record(&self) -> Option<Recorded> {
         let mut last = Recorded::read(&self.local.data_dir).ok()??;
         // In an earlier release's record, a setting that has a variable and was not requested has come from there.
         if last.variables.is_none() && self.settings_file().exists() {
@@ -64,37 +73,17 @@ impl Cluster {
             last.variables =
                 Some(flags.filter_map(clap::Arg::get_long).map(str::to_owned).collect());
         }
-        if let Some(former) = &last.former_place {
-            self.leave_addresses_to(former, &mut last.record.values);
-        }
         Some(last)
     }
 
     /// Takes the addresses out of settings that were written at `former_place`, if that is an original of this
-    /// cluster. Returns their flags.
-    fn leave_addresses_to(&self, former_place: &Path, values: &mut Values) -> Vec<String> {
+    /// cluster. Returns them.
+    fn leave_addresses_to(&self, former_place: &Path, values: &mut Values) -> Values {
         let originals = lineage::originals(&self.local.data_dir);
         if !originals.iter().any(|original| files::is_same(&original.path, former_place)) {
-            return Vec::new();
+            return Values::default();
         }
         addresses::take(values, &Values::default())
-    }
-
-    /// Names the original's addresses that `next` lacks. The process itself tells of the API's port.
-    fn note_left_addresses(&self, next: &Record) {
-        let Ok(Some(mut last)) = Recorded::read(&self.local.data_dir) else { return };
-        let Some(former) = &last.former_place else { return };
-        last.record.values.retain(|name| {
-            name != key!("secure-port") && next.values.get(name).is_none_or(|value| value == "0")
-        });
-        let flags = self.leave_addresses_to(former, &mut last.record.values);
-        if !flags.is_empty() {
-            eprintln!(
-                "note: this copy does not inherit {} from {}",
-                flags.join(" "),
-                former.display()
-            );
-        }
     }
 
     /// Reads `cluster.json` for a caller that will save it, and brings its flags up to date with the record.
@@ -122,8 +111,11 @@ impl Cluster {
 
     /// Names the recorded settings that no flag of `up` carries on: those of variables, and those of a server.
     pub(super) fn note_dropped(&self, next: &Record) {
-        self.note_left_addresses(next);
-        let Some(mut last) = self.recorded() else { return };
+        let Some(mut last) = self.whole_record() else { return };
+        if let Some(former) = &last.former_place {
+            let left = self.leave_addresses_to(former, &mut last.record.values);
+            note_left_addresses(left, former, next);
+        }
         if is_resumable(&last) {
             let all = last.clone();
             last.record.values.retain(|name| all.is_from_variable(name));
@@ -175,6 +167,19 @@ impl Cluster {
         let mut values = self.values(&self.settings()?)?;
         values.overlay(given);
         Ok(values)
+    }
+}
+
+/// Names the addresses of `original` that `next` lacks. The process itself tells of the API's port.
+fn note_left_addresses(mut left: Values, original: &Path, next: &Record) {
+    left.take(key!("secure-port"));
+    let flags = addresses::take(&mut left, &next.values).words();
+    if !flags.is_empty() {
+        eprintln!(
+            "note: this copy does not inherit {} from {}",
+            CommandLine(flags),
+            original.display()
+        );
     }
 }
 

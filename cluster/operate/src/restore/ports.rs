@@ -5,6 +5,7 @@ use std::path::Path;
 use local::data_dir;
 use local::data_dir::lineage::{self, Original};
 use local::files;
+use settings::declaration::Address;
 use settings::kinds::Kind;
 use settings::{Key, Record, Recorded, addresses, key};
 
@@ -43,7 +44,7 @@ pub fn separate(unpacked: &Unpacked, path: &Path, record: &mut Record) -> anyhow
     {
         kept.set(SECURE_PORT, Kind::Plain, port);
     }
-    let flags = addresses::take(&mut record.values, &kept);
+    let flags = addresses::take(&mut record.values, &kept).words();
     if !flags.is_empty() {
         eprintln!(
             "note: the restored settings lack {}, where clients expect {}; give them again to replace that cluster, \
@@ -58,7 +59,7 @@ pub fn separate(unpacked: &Unpacked, path: &Path, record: &mut Record) -> anyhow
 /// This host cannot tell whether the original still runs on another.
 fn note_announced(record: &Record) {
     let mut announced = record.values.clone();
-    announced.retain(|name| addresses::ANNOUNCED.contains(&name));
+    announced.retain(|name| name.address() == Some(Address::Announced));
     for flag in announced.words() {
         eprintln!(
             "warning: with {flag}, the restored cluster takes the traffic of its original in the same subnet; \

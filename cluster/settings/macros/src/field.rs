@@ -120,6 +120,9 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
     let file = setting
         .take("file")
         .map_or(quote!(None), |form| quote!(Some(declaration::FileField::#form)));
+    let address = setting
+        .take("address")
+        .map_or(quote!(None), |kind| quote!(Some(declaration::Address::#kind)));
     let is_ignored_in_tests = setting.take("ignored_in_tests").unwrap_or(quote!(false));
     let has_no_export_flag = setting.take("no_export_flag").unwrap_or(quote!(false));
     if let Some(unknown) = setting.iter().next() {
@@ -136,6 +139,7 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
         adds_to_file: #adds_to_file,
         agent_name: #agent_name,
         file: #file,
+        address: #address,
         is_ignored_in_tests: #is_ignored_in_tests,
         has_no_export_flag: #has_no_export_flag,
     })

@@ -17,6 +17,7 @@ pub struct NodeFlags {
     /// repeated
     #[arg(long, value_name = "[IP:]HOSTPORT:NODEPORT[/udp][@NODE]", value_parser = published_port)]
     #[setting(topic = Network, common(Up), file = Each("ports"), ignored_in_tests)]
+    #[setting(address = Port)]
     pub publish: Vec<PublishedPort>,
     /// Map hostPath volumes below NODEPATH to HOSTPATH, on all nodes or on NODE; may be repeated
     #[arg(long, value_name = "HOSTPATH:NODEPATH[:ro][@NODE]", value_parser = node_mount)]

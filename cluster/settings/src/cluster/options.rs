@@ -71,15 +71,18 @@ pub struct Settings {
     #[arg(long, value_name = "P")]
     #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
     #[setting(file = One("networking.apiServerPort"), ignored_in_tests, no_export_flag)]
+    #[setting(address = Port)]
     pub secure_port: Option<u16>,
     /// Port of the etcd API, 0 for a free one [default: 2379, or a free one if it is in use]
     #[arg(long, value_name = "P")]
     #[setting(scope = Machine, topic = Listeners, common(Up), ignored_in_tests)]
+    #[setting(address = Port)]
     pub client_port: Option<u16>,
     /// Port for other members of the store, 0 for a free one [default: 2380, or a free one if it is
     /// in use]
     #[arg(long, value_name = "P")]
     #[setting(scope = Machine, topic = Listeners, common(Up), ignored_in_tests)]
+    #[setting(address = Port)]
     pub peer_port: Option<u16>,
     /// Additional names and addresses in the API's certificate, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::flags::alternative_name)]

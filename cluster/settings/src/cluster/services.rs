@@ -28,10 +28,12 @@ pub struct ServiceOptions {
     /// separated by commas
     #[arg(long, value_name = "RANGES")]
     #[setting(scope = EachNode, file = One("addons.loadBalancerPool"), ignored_in_tests)]
+    #[setting(address = Announced)]
     pub load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve LoadBalancer Services at the nodes' own addresses, as k3s does
     #[arg(long, conflicts_with = "load_balancer_pool")]
     #[setting(scope = EachNode, ignored_in_tests)]
+    #[setting(address = Port)]
     pub load_balancer_on_nodes: bool,
     /// Serve Ingress objects
     #[arg(long, group = "edge")]
@@ -50,14 +52,17 @@ pub struct ServiceOptions {
     /// Further port of this host for the listeners of Gateways, beside 80 and 443; may be repeated
     #[arg(long, value_name = "P", requires = "gateway")]
     #[setting(scope = Machine, file = Each("addons.gatewayPorts"), ignored_in_tests)]
+    #[setting(address = Port)]
     pub gateway_port: Vec<NonZeroU16>,
     /// Port of Ingresses and Gateways for HTTP [default: 80; if `up` cannot bind it, 8080 or a free one]
     #[arg(long, value_name = "P", requires = "edge")]
     #[setting(scope = Machine, file = One("addons.ingressHTTPPort"), ignored_in_tests)]
+    #[setting(address = Port)]
     pub ingress_http_port: Option<NonZeroU16>,
     /// Port of Ingresses and Gateways for HTTPS [default: 443; if `up` cannot bind it, 8443 or a free one]
     #[arg(long, value_name = "P", requires = "edge")]
     #[setting(scope = Machine, file = One("addons.ingressHTTPSPort"), ignored_in_tests)]
+    #[setting(address = Port)]
     pub ingress_https_port: Option<NonZeroU16>,
 }
 

@@ -16,6 +16,7 @@
 //! | `topic` | the [`Topic`] under which the help lists it |
 //! | `common(…)` | each [`Page`] of help that shows it first, and without `--help-all` |
 //! | `effect` | the [`Effect`], if that does not end with the first start that lacks the setting |
+//! | `address` | the kind of [`Address`] at which it has clients find the cluster, and which a copy does not inherit |
 //! | `value_type` | the [`ValueType`] in the schema, if the field's type suggests another |
 //! | `value_aliases(…)` | the words that it takes beside those in its `value_name`, for the schema |
 //! | `opposite` | the switch that `=false` turns on, if leaving this one out does not mean "no" |
@@ -40,4 +41,4 @@ pub(crate) use self::group::{Member, find};
 pub use self::help::{Page, Topic};
 pub(crate) use self::outline::{FileField, outlines};
 pub(crate) use self::setting::Arity;
-pub use self::setting::{Declaration, Effect, Scope, ValueType};
+pub use self::setting::{Address, Declaration, Effect, Scope, ValueType};

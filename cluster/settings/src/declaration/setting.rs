@@ -18,6 +18,7 @@ pub struct Declaration {
     pub(crate) parser: fn() -> ValueParser,
     pub(crate) options: &'static [FlagOption],
     pub(crate) effect: Effect,
+    pub(crate) address: Option<Address>,
     pub(crate) adds_to_file: bool,
     pub(crate) agent_name: Option<&'static str>,
     pub(crate) file: Option<FileField>,
@@ -48,6 +49,17 @@ pub enum Effect {
     WhileGiven,
     /// The data directory keeps its effect.
     Lasting,
+}
+
+/// The way in which a setting tells where clients find the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Address {
+    /// It opens ports of this machine, which are fixed unless its value is 0.
+    Port,
+    /// The cluster announces it to its whole subnet.
+    Announced,
+    /// It lists flags of a component, of which the one with this name opens ports.
+    Argument(&'static str),
 }
 
 /// The type of one value in a file.

@@ -1,19 +1,31 @@
 //! `--kube-proxy-arg`: flags of kube-proxy for the built-in proxy, which win over its ConfigMap.
 
+use ipnet::IpNet;
 use proxy::config::{Config, FIELDS};
 use tokio::sync::watch;
 
 use crate::declaration::Declared;
+
+const NODE_PORT_ADDRESSES: &str = "nodeport-addresses";
 
 #[derive(Clone, Debug, Declared)]
 pub struct ProxyArguments {
     /// A flag of `coracle proxy` for the built-in proxy, which overrides the ConfigMap kube-proxy; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = setting, allow_hyphen_values = true, conflicts_with = "no_proxy")]
     #[setting(scope = EachNode, topic = Network, adds_to_file, ignored_in_tests)]
+    #[setting(address = Argument(NODE_PORT_ADDRESSES))]
     kube_proxy_arg: Vec<(usize, String)>,
+    /// The only range with node ports, whatever the ConfigMap says.
+    #[arg(skip)]
+    pub node_port_range: Option<IpNet>,
 }
 
 impl ProxyArguments {
+    /// True if a flag chooses the addresses that have node ports.
+    pub fn has_node_port_addresses(&self) -> bool {
+        self.kube_proxy_arg.iter().any(|(at, _)| FIELDS[*at].flags.contains(&NODE_PORT_ADDRESSES))
+    }
+
     /// `source` with the flags applied, and the task that keeps it so.
     pub fn over(
         self,
@@ -31,6 +43,10 @@ impl ProxyArguments {
     }
 
     fn applied(&self, mut config: Config) -> Config {
+        if let Some(range) = self.node_port_range {
+            config.node_port_ranges = vec![range];
+            config.node_ports_on_primary = false;
+        }
         for (at, value) in &self.kube_proxy_arg {
             (FIELDS[*at].set)(&mut config, value).expect("`setting` has tried the value");
         }
@@ -64,7 +80,8 @@ mod tests {
         let flags = ["proxy-mode=ipvs", "--masquerade-all"];
         let kube_proxy_arg = flags.iter().map(|flag| setting(flag).expect("accepted")).collect();
         let (config_map, source) = watch::channel(Config::default());
-        let (config, following) = ProxyArguments { kube_proxy_arg }.over(source);
+        let (config, following) =
+            ProxyArguments { kube_proxy_arg, node_port_range: None }.over(source);
         assert!(config.borrow().masquerade_all);
         config_map.send_replace(Config { masquerade_bit: 3, ..Config::default() });
         drop(config_map);
