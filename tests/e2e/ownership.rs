@@ -267,6 +267,48 @@ fn copies_and_restored_backups_leave_the_ports_to_their_original() {
 }
 
 #[test]
+fn the_clients_of_applications_reach_a_copy_only_once_it_takes_over() {
+    // The Ingress, the registry, a published port, a host port and a node port.
+    const PORTS: [u16; 6] = [80, 7443, 5001, 7080, 7081, 30080];
+    const FIXED: &str = "--ingress-https-port=7443 --publish=7080:30080";
+    let shell = Shell::new();
+    let is_open = |host: &str, port: u16| {
+        shell.run(&format!("timeout 5 bash -c ': </dev/tcp/{host}/{port}'")).succeeded()
+    };
+    let is_on_machine = |port: u16| is_open("127.0.0.1", port);
+    shell.ok(&format!("coracle up -d --data-dir a --ingress --registry {FIXED}"));
+    run_pod(
+        &shell,
+        r#"--labels app=web --override-type strategic --overrides '{"spec": {"containers": [{"name": "web",
+            "ports": [{"containerPort": 8080, "hostPort": 7081}]}]}}'"#,
+    );
+    shell.ok("kubectl create service nodeport web --tcp 80:8080 --node-port 30080");
+    shell.ok("coracle down --data-dir a; cp -a a copy; coracle backup --data-dir a file");
+    let command = shell.ok("coracle restore --data-dir restored file 2>notes");
+    assert!(command.contains("--ingress") && !command.contains("--publish"), "{command}");
+    shell.ok(&format!("grep 'start the copy with --secure-port=6443 {FIXED}' notes"));
+
+    shell.ok(&format!("coracle up -d --data-dir copy 2>notes; grep 'not inherit {FIXED}' notes"));
+    eventually("the copy's own ports", || {
+        let bridge = shell
+            .ok(r"coracle status --data-dir copy | sed -n 's/^node port *\(.*\):30080.*/\1/p'");
+        is_open(&bridge, 30080) && is_open(&bridge, 7081)
+    });
+    for port in PORTS.into_iter().chain([443, 8080, 8443]) {
+        assert!(!is_on_machine(port), "{port}");
+    }
+
+    shell.ok("coracle down --data-dir copy");
+    shell.ok(&format!(
+        "coracle up -d --data-dir copy --ingress --registry --secure-port=6443 {FIXED}"
+    ));
+    eventually("the original's ports", || PORTS.into_iter().all(is_on_machine));
+    shell.ok("coracle rm --data-dir copy; coracle rm --data-dir a");
+    let command = shell.ok("coracle restore --data-dir heir file");
+    assert!(FIXED.split(' ').all(|flag| command.contains(flag)), "{command}");
+}
+
+#[test]
 fn the_copy_of_a_server_takes_its_port_only_on_request_or_once_it_has_gone() {
     let shell = Shell::new();
     let has_usual_port = |arguments: &str| {
@@ -276,7 +318,9 @@ fn the_copy_of_a_server_takes_its_port_only_on_request_or_once_it_has_gone() {
             until grep -qs '^ready in' log; do kill -0 $!; ((SECONDS < 300)); sleep 0.2; done
             cat $1/run.json; kill $!; wait"
         ));
-        run.contains(":6443\"")
+        let has_api_port = run.contains(":6443\"");
+        assert_eq!(run.contains(":2380\""), has_api_port, "the peer port: {run}");
+        has_api_port
     };
     assert!(has_usual_port("a --secure-port 6443"));
     shell.ok("cp -a a copy; coracle backup --data-dir a file");

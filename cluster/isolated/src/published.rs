@@ -23,12 +23,8 @@ pub struct Bound(Vec<(Published, u16)>);
 impl PublishedPorts {
     /// Fails unless all ports can be had.
     pub fn of(options: &Settings) -> anyhow::Result<Self> {
-        let node_ports = &options.api.service_node_port_range;
-        let is_of_service = |port: &PublishedPort| {
-            port.host_port == port.node_port && node_ports.contains(&port.node_port)
-        };
         let (of_services, relayed) =
-            options.per_node.publish.iter().copied().partition(is_of_service);
+            options.per_node.publish.iter().copied().partition(|port| is_of_service(port, options));
         let ports = Self { bind_address: options.bind_address, relayed, of_services };
         ports.bind_where(|_| true).map(drop)?;
         Ok(ports)
@@ -63,6 +59,12 @@ impl PublishedPorts {
         }
         Ok(Bound(sockets))
     }
+}
+
+/// True for a node port that is published under its own number.
+pub fn is_of_service(port: &PublishedPort, options: &Settings) -> bool {
+    port.host_port == port.node_port
+        && options.api.service_node_port_range.contains(&port.node_port)
 }
 
 pub fn bind(port: &PublishedPort, bind_address: IpAddr) -> anyhow::Result<Published> {

@@ -12,6 +12,7 @@ use crate::storage::Storage;
 /// The port of kind's guide, then one for each further cluster. A port from the kernel could be taken by an outgoing
 /// connection at the next start.
 const USUAL: RangeInclusive<u16> = 5001..=5100;
+const PORT_FILE: &str = "port";
 
 /// Listeners on the addresses of `localhost`.
 pub struct Loopback {
@@ -33,12 +34,18 @@ impl Loopback {
         Ok(Self { port, listeners })
     }
 
-    /// Binds the port of `--registry-port`, or else the best one, and keeps it.
-    pub fn choose(storage: &Storage, given: Option<u16>) -> anyhow::Result<Self> {
-        let path = storage.root().join("port");
+    /// The port of the last start.
+    pub fn last_port(storage: &Storage) -> anyhow::Result<Option<u16>> {
+        let path = storage.root().join(PORT_FILE);
         let text = file::optional(std::fs::read_to_string(&path))
             .with_context(|| format!("cannot read {}", path.display()))?;
-        let kept: Option<u16> = text.and_then(|text| text.trim().parse().ok());
+        Ok(text.and_then(|text| text.trim().parse().ok()))
+    }
+
+    /// Binds the port of `--registry-port`, or else the best one that is not `reserved`, and keeps it.
+    pub fn choose(storage: &Storage, given: Option<u16>, reserved: &[u16]) -> anyhow::Result<Self> {
+        let is_allowed = |port: &u16| !reserved.contains(port);
+        let kept = Self::last_port(storage)?.filter(is_allowed);
         let bound = match (given, kept) {
             (Some(0), _) => Self::first_free(kept.into_iter())?,
             (Some(port), _) => Self::bind(port).with_context(|| {
@@ -52,9 +59,10 @@ impl Loopback {
                      {error}; stop what uses the port, or move the registry with --registry-port"
                 ),
             },
-            (None, _) => Self::first_free(kept.into_iter().chain(USUAL))?,
+            (None, _) => Self::first_free(kept.into_iter().chain(USUAL).filter(is_allowed))?,
         };
         if kept != Some(bound.port) {
+            let path = storage.root().join(PORT_FILE);
             let text = format!("{}\n", bound.port);
             file::replace(&path, text.as_bytes(), file::PUBLIC, Survives::PowerLoss)
                 .with_context(|| format!("cannot write {}", path.display()))?;
@@ -78,16 +86,16 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let storage = Storage::of(directory.path());
         storage.create().unwrap();
-        let first = Loopback::choose(&storage, Some(0)).unwrap();
+        let first = Loopback::choose(&storage, Some(0), &[]).unwrap();
         assert!(first.listeners.iter().all(|one| one.local_addr().unwrap().ip().is_loopback()));
-        let given = Loopback::choose(&storage, Some(first.port)).err().unwrap().to_string();
+        let given = Loopback::choose(&storage, Some(first.port), &[]).err().unwrap().to_string();
         assert!(given.contains("--registry-port"), "{given}");
 
-        let second = Loopback::choose(&storage, None).unwrap();
+        let second = Loopback::choose(&storage, None, &[]).unwrap();
         assert_ne!(second.port, first.port);
         std::fs::create_dir(storage.root().join("repositories/app")).unwrap();
-        let kept = Loopback::choose(&storage, None).err().unwrap().to_string();
+        let kept = Loopback::choose(&storage, None, &[]).err().unwrap().to_string();
         assert!(kept.contains(&format!("localhost:{}, by which", second.port)), "{kept}");
-        assert_ne!(Loopback::choose(&storage, Some(0)).unwrap().port, second.port);
+        assert_ne!(Loopback::choose(&storage, Some(0), &[]).unwrap().port, second.port);
     }
 }

@@ -76,7 +76,8 @@ pub fn has_other_servers(path: &Path) -> bool {
     server_state(path).is_some_and(|state| state["others"][0].is_string())
 }
 
-fn peer_address(path: &Path) -> Option<SocketAddr> {
+/// The address of a server's member at its last start.
+pub fn peer_address(path: &Path) -> Option<SocketAddr> {
     server_state(path)?["peerUrl"].as_str()?.strip_prefix("https://")?.parse().ok()
 }
 

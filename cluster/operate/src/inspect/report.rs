@@ -12,6 +12,7 @@ use local::control_planes::IsolatedPlanes;
 use local::kubernetes::{Api, elements, text};
 use local::nodes::Roster;
 use local::{data_dir, files, quote};
+use run::up::copy_ports::NODE_PORT_ADDRESS;
 use run_process::endpoint::{self, Address, NodeState, PartState};
 use serde::Serialize;
 use serde_json::Value;
@@ -508,6 +509,9 @@ impl Survey<'_, '_> {
         let real = self.report.nodes.iter().filter(|node| node.ready && !node.simulated);
         let real = real.min_by_key(|node| Some(&node.name) != own.as_ref());
         let Some(host) = real.map(|node| node.address.clone()) else { return };
+        // At the address of a copy's node, its original answers.
+        let bridge = self.report.addresses.iter().find(|one| one.name == NODE_PORT_ADDRESS);
+        let host = bridge.map_or(host, |bridge| bridge.address.clone());
         for port in elements(&service["spec"]["ports"]) {
             let Some(number) = port["nodePort"].as_u64() else { continue };
             let protocol = text(port, "/protocol");

@@ -16,6 +16,7 @@ use image_registry::port::Loopback;
 use image_registry::prune::sweep;
 use image_registry::storage::Storage;
 use kubelet_lite::checkpoint::blocking;
+use local::data_dir::lineage::Original;
 use network::node_netns;
 use run_process::supervisor::Stage;
 use settings::cluster::registry::LocalRegistryOptions;
@@ -23,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::hosting;
 use crate::traces::PodNetwork;
+use crate::up::copy_ports::CopyPorts;
 
 /// A connection also holds the file that it reads or writes.
 const LIMITS: Limits =
@@ -34,6 +36,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 pub struct LocalRegistry {
     /// `None` if it is off.
     port: Option<u16>,
+    /// The port that a copy leaves to its eldest original.
+    left_port: Option<u16>,
     storage: Storage,
     stage: Stage,
 }
@@ -42,18 +46,29 @@ impl LocalRegistry {
     /// Serves at once, so that the pods of the last run find their images.
     pub fn start(
         options: LocalRegistryOptions,
+        copy: &CopyPorts,
         data_dir: &Path,
         stage: Stage,
     ) -> anyhow::Result<Self> {
         let storage = Storage::of(data_dir);
         if !options.registry {
-            return Ok(Self { port: None, storage, stage });
+            return Ok(Self { port: None, left_port: None, storage, stage });
         }
         storage.create().with_context(|| format!("cannot create {}", storage.root().display()))?;
-        let loopback = Arc::new(Loopback::choose(&storage, options.registry_port)?);
+        let port_of = |original: &Original| Loopback::last_port(&Storage::of(&original.path));
+        let mut reserved: Vec<u16> = Vec::new();
+        for original in copy.spared() {
+            reserved.extend(port_of(original)?);
+        }
+        let given = match (options.registry_port, copy.replaced()) {
+            (None | Some(0), Some(original)) => port_of(original)?.or(options.registry_port),
+            (given, _) => given,
+        };
+        let loopback = Arc::new(Loopback::choose(&storage, given, &reserved)?);
+        let left_port = reserved.pop().filter(|port| *port != loopback.port);
         let port = Some(loopback.port);
         stage.part("registry", (storage.clone(), loopback), serve);
-        Ok(Self { port, storage, stage })
+        Ok(Self { port, left_port, storage, stage })
     }
 
     /// Serves the pods of a node that is not isolated, at the address that the machine's names have for them.
@@ -92,12 +107,15 @@ impl LocalRegistry {
     /// Tells the cluster's clients whether there is a registry, and returns a note for its user.
     pub async fn announce(&self, admin: kube::Client) -> Option<String> {
         hosting::publish(&self.stage, admin, self.port).await;
-        self.address().map(|address| {
-            format!(
-                "the registry is at {address}: `docker push {address}/NAME`, and pods run that image; \
-                 every pod and every user of this host can push to it"
-            )
-        })
+        let address = self.address()?;
+        let note = format!(
+            "the registry is at {address}: `docker push {address}/NAME`, and pods run that image; \
+             every pod and every user of this host can push to it"
+        );
+        let Some(left) = self.left_port else { return Some(note) };
+        Some(format!(
+            "{note}. This copy leaves localhost:{left}, and the images named by it, to its original (--registry-port)"
+        ))
     }
 
     pub async fn stop(&self) {

@@ -5,37 +5,53 @@ use std::path::Path;
 use local::data_dir;
 use local::data_dir::lineage::{self, API_PORT, Original};
 use run_process::inside;
-use settings::{Role, addresses};
+use settings::cluster::Settings;
+use settings::{Role, addresses, key};
+
+/// In `coracle status`, the label of the only address at which a copy has its node ports.
+pub const NODE_PORT_ADDRESS: &str = "bridge";
 
 /// The facts that decide on the ports of a start.
 pub struct CopyPorts {
     originals: Vec<Original>,
     /// Until the first start of a copy, this is its original's port. `None` for a directory that is no copy.
     last_port: Option<u16>,
+    /// The value of `--secure-port`.
+    given_port: Option<u16>,
+    /// The peer port by which other servers know a copy.
+    pub member_port: Option<u16>,
     is_server: bool,
     has_other_servers: bool,
 }
 
 impl CopyPorts {
-    pub fn read(role: Role, path: &Path) -> Self {
+    pub fn read(options: &Settings, path: &Path) -> Self {
         // The ports of an isolated node are not the machine's.
         let is_copy = !inside::is_inside() && !lineage::read(path).is_empty();
         let originals = if is_copy { lineage::originals(path) } else { Vec::new() };
+        let has_other_servers = lineage::has_other_servers(path);
+        let is_server = options.record.role == Role::Server;
+        let is_member = is_copy && is_server && has_other_servers;
+        let peer = if is_member { lineage::peer_address(path) } else { None };
         Self {
+            given_port: options
+                .secure_port
+                .filter(|_| options.record.values.has(key!("secure-port"))),
+            member_port: peer.map(|peer| peer.port()),
             last_port: if is_copy { data_dir::last_port(path) } else { None },
-            is_server: role == Role::Server,
-            has_other_servers: lineage::has_other_servers(path),
+            is_server,
+            has_other_servers,
             originals,
         }
     }
 
     /// The default port of the API, 0 for a free one. `None` if the usual ports apply, because the directory has no
-    /// original here or takes its place. `given` is the value of `--secure-port`.
-    pub fn own_port(&self, given: Option<u16>) -> Option<u16> {
+    /// original here or takes its place.
+    pub fn own_port(&self) -> Option<u16> {
         // The copy of one of several servers is the same member, so its writes reach the original's cluster.
         let is_same_member = self.has_other_servers && self.owner(self.last_port).is_some();
         let is_beside = self.originals.iter().any(|original| original.is_on_this_host);
-        if !is_beside || is_same_member || self.owner(given).is_some() {
+        if !is_beside || is_same_member || self.replaced().is_some() {
             return None;
         }
         if self.is_server && self.owner(Some(API_PORT)).is_none() {
@@ -43,6 +59,21 @@ impl CopyPorts {
         }
         let is_own = |port: &u16| *port != API_PORT && self.owner(Some(*port)).is_none();
         Some(self.last_port.filter(is_own).unwrap_or(0))
+    }
+
+    /// True if the directory leaves all usual ports to its originals.
+    pub fn is_beside_original(&self) -> bool {
+        self.own_port().is_some()
+    }
+
+    /// The originals that keep their ports, nearest first.
+    pub fn spared(&self) -> &[Original] {
+        if self.is_beside_original() { &self.originals } else { &[] }
+    }
+
+    /// The original whose place the copy takes, because `--secure-port` names its port.
+    pub fn replaced(&self) -> Option<&Original> {
+        self.owner(self.given_port)
     }
 
     /// The note for a start whose API has got `port`.
@@ -96,10 +127,12 @@ mod tests {
             let ports = CopyPorts {
                 originals: found.into_iter().collect(),
                 last_port: Some(last_port),
+                given_port: given,
+                member_port: None,
                 is_server: true,
                 has_other_servers,
             };
-            assert_eq!(ports.own_port(given), expected, "{original:?} {last_port} {given:?}");
+            assert_eq!(ports.own_port(), expected, "{original:?} {last_port} {given:?}");
             let note = ports.note(expected.unwrap_or(API_PORT)).expect("no such start is silent");
             assert_eq!(note.contains("from port 40000 to 6443"), original.is_none(), "{note}");
         }

@@ -7,12 +7,15 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
 
+use anyhow::Context;
 use network::handover::Sockets;
 use proxy::edge::{HTTP, HTTPS, NodePort};
 use run_data_plane::Legacy;
 use run_process::endpoint::Address;
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
+
+use super::copy_ports::CopyPorts;
 
 /// The scheme of the ports of `--gateway-port`.
 const FURTHER: &str = "tcp";
@@ -40,6 +43,7 @@ type Socket = (Arc<OwnedFd>, SocketAddr);
 impl IngressPorts {
     pub async fn bind(
         all: &Settings,
+        copy: &CopyPorts,
         runtime_dir: &Path,
         legacy: &mut Legacy,
     ) -> anyhow::Result<Self> {
@@ -86,7 +90,12 @@ impl IngressPorts {
             notes: vec![],
         };
         for port in ports {
-            let (socket, at) = port.bind(all, port.inherited(legacy), &mut bound.notes).await?;
+            let inherited = port.inherited(legacy);
+            let (socket, at) = if copy.is_beside_original() && !port.is_chosen(all) {
+                port.bind_free(all, inherited, &mut bound.notes).await?
+            } else {
+                port.bind(all, inherited, &mut bound.notes).await?
+            };
             bound.sockets.insert(NodePort::socket_name(port.usual), socket);
             bound.numbers.push(NodePort { usual: port.usual, bound: at.port() });
             let url = match at.ip().is_unspecified() {
@@ -117,6 +126,39 @@ impl Port {
     fn inherited(&self, legacy: &Legacy) -> Option<Socket> {
         let socket = legacy.sockets.get(&NodePort::socket_name(self.usual))?;
         Some((socket.clone(), local_address(socket)?))
+    }
+
+    /// True if a flag names the port, as `--gateway-port 80` does too.
+    fn is_chosen(&self, all: &Settings) -> bool {
+        self.given.is_some()
+            || all.services.gateway_port.iter().any(|port| port.get() == self.usual)
+    }
+
+    /// Binds a port for a copy, whose original may have the usual port or its substitute.
+    async fn bind_free(
+        &self,
+        all: &Settings,
+        inherited: Option<Socket>,
+        notes: &mut Vec<String>,
+    ) -> anyhow::Result<Socket> {
+        let address = all.bind_address;
+        let is_own = |(_, held): &Socket| {
+            held.ip() == address && ![self.usual, self.other].contains(&held.port())
+        };
+        let (socket, bound) = match inherited.filter(is_own) {
+            Some(socket) => socket,
+            None => {
+                listen(address, 0).await.with_context(|| format!("cannot listen on {address}"))?
+            }
+        };
+        notes.push(format!(
+            "this copy leaves port {} to its original: {} have port {} ({})",
+            self.usual,
+            users(all),
+            bound.port(),
+            self.flag()
+        ));
+        Ok((socket, bound))
     }
 
     async fn bind(
@@ -155,10 +197,14 @@ impl Port {
         };
         let is_denied = error.kind() == ErrorKind::PermissionDenied;
         let cause = if is_denied { "needs root" } else { "is in use" };
-        let users = if all.services.ingress { "Ingresses" } else { "Gateways" };
+        let users = users(all);
         notes.push(format!("port {port} {cause}: {users} have port {} ({flag})", socket.1.port()));
         Ok(socket)
     }
+}
+
+fn users(all: &Settings) -> &'static str {
+    if all.services.ingress { "Ingresses" } else { "Gateways" }
 }
 
 fn local_address(socket: &OwnedFd) -> Option<SocketAddr> {

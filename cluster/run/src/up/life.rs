@@ -23,6 +23,7 @@ use settings::cluster::Settings;
 
 use super::announce::Announcement;
 use super::control_plane::{ControlPlane, Sockets};
+use super::copy_ports::CopyPorts;
 use super::directory::DataDir;
 use super::listeners::{Listeners, Urls};
 use super::maintenance::Maintenance;
@@ -133,10 +134,16 @@ impl Life<'_> {
 
     async fn start(&self, controls: Router, signals: &mut Signals) -> anyhow::Result<Running> {
         let Self { role, supervisor, options, data_dir, .. } = *self;
-        let mut listeners = Listeners::bind(options, data_dir.path()).await?;
-        let mut services = Services::bind(options, &data_dir.runtime(), supervisor.stage()).await?;
-        let registry =
-            LocalRegistry::start(options.local_registry, data_dir.path(), supervisor.stage())?;
+        let copy = CopyPorts::read(options, data_dir.path());
+        let mut listeners = Listeners::bind(options, &copy).await?;
+        let mut services =
+            Services::bind(options, &copy, &data_dir.runtime(), supervisor.stage()).await?;
+        let registry = LocalRegistry::start(
+            options.local_registry,
+            &copy,
+            data_dir.path(),
+            supervisor.stage(),
+        )?;
         let node_address = options.node_address();
         let host = watch::start(node_address, addressing(options));
         let url = inside::api_url().unwrap_or_else(|| listeners.urls.apiserver.clone());
@@ -153,18 +160,19 @@ impl Life<'_> {
         let claimed = relocation::claim_volumes(&put_off, options, data_dir, &store).await?;
 
         let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
-        notes.append(&mut services.notes);
         let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd, controls };
         let cluster =
             ControlPlane::start(supervisor, options, data_dir, sockets, store, &tls, status)
                 .await?;
 
         let options = &signals.or_stop(role.node_options(&cluster)).await?;
-        let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls, &claimed).await?;
+        let nodes =
+            Nodes::start(options, &copy, data_dir, &cluster, kubelet, &tls, &claimed).await?;
         if nodes.run_containers() {
             services.attach(&data_dir.runtime(), &cluster, &tls).await;
             registry.open_to_pods(&data_dir.runtime())?;
         }
+        notes.append(&mut services.notes);
         let maintenance = Maintenance::new(&cluster);
         notes.extend(maintenance.examine_host(options, data_dir, &nodes));
         signals.or_stop(role.serve(options, &cluster, &nodes, &tls, &maintenance.stage)).await?;

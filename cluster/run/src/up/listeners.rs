@@ -2,13 +2,12 @@
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 
 use anyhow::{anyhow, bail};
 use local::address::local_url;
 use local::data_dir::lineage::API_PORT;
 use settings::cluster::Settings;
-use settings::{Role, key};
+use settings::{Key, Role, key};
 use tokio::net::TcpListener;
 
 use super::copy_ports::CopyPorts;
@@ -49,30 +48,32 @@ pub struct EtcdListeners {
 
 /// A port with its flag. A default port may be replaced by a free one, a port given by the flag may not.
 struct Port {
-    flag: &'static str,
+    key: Key<'static>,
     purpose: &'static str,
     given: Option<u16>,
     default: u16,
 }
 
 impl Listeners {
-    pub async fn bind(options: &Settings, path: &Path) -> anyhow::Result<Self> {
+    pub async fn bind(options: &Settings, copy: &CopyPorts) -> anyhow::Result<Self> {
         let ip = options.bind_address;
         let record = &options.record;
-        let copy = CopyPorts::read(record.role, path);
         // A server's settings have the usual ports also without a flag.
-        let is_given = |name| record.role != Role::Server || record.values.has(name);
-        let given_api = options.secure_port.filter(|_| is_given(key!("secure-port")));
-        let given_client = options.client_port.filter(|_| is_given(key!("client-port")));
-        let ([api, client, peer], [secure_port, client_port]) = match copy.own_port(given_api) {
-            Some(api) => ([api, 0, 0], [given_api, given_client]),
-            None => ([API_PORT, 2379, 2380], [options.secure_port, options.client_port]),
+        let is_given = |name: Key| record.role != Role::Server || record.values.has(name);
+        let port = |key: Key<'static>, purpose, setting: Option<u16>, default| {
+            let given = setting.filter(|_| is_given(key) || !copy.is_beside_original());
+            Port { key, purpose, given, default }
         };
-        let port = |flag, purpose, given, default| Port { flag, purpose, given, default };
-        let mut ports = vec![port("--secure-port", "the API", secure_port, api)];
+        let [api, client, peer] = copy.own_port().map_or([API_PORT, 2379, 2380], |api| [api, 0, 0]);
+        let mut ports = vec![port(key!("secure-port"), "the API", options.secure_port, api)];
         if !options.no_etcd_listener && !options.etcd.is_external() {
-            ports.push(port("--client-port", "the store", client_port, client));
-            ports.push(port("--peer-port", "the store's peer port", options.peer_port, peer));
+            ports.push(port(key!("client-port"), "the store", options.client_port, client));
+            let mut peer =
+                port(key!("peer-port"), "the store's peer port", options.peer_port, peer);
+            if !is_given(peer.key) {
+                peer.given = copy.member_port.or(peer.given);
+            }
+            ports.push(peer);
         }
         let insecure = options.insecure.bind().await?;
         let (listeners, mut notes) = bind_all(ip, &ports).await?;
@@ -109,7 +110,7 @@ async fn bind_all(ip: IpAddr, ports: &[Port]) -> anyhow::Result<(Vec<TcpListener
         let Some(given) = port.given else { continue };
         match TcpListener::bind((ip, given)).await {
             Ok(listener) => *slot = Some(listener),
-            Err(error) => errors.push(refusal(SocketAddr::new(ip, given), port.flag, &error)),
+            Err(error) => errors.push(refusal(SocketAddr::new(ip, given), port.key, &error)),
         }
     }
     for (port, slot) in ports.iter().zip(&mut bound).filter(|(port, _)| port.given.is_none()) {
@@ -118,13 +119,12 @@ async fn bind_all(ip: IpAddr, ports: &[Port]) -> anyhow::Result<(Vec<TcpListener
             Err(error) if error.kind() == ErrorKind::AddrInUse => {
                 let listener = TcpListener::bind((ip, 0)).await?;
                 let free = listener.local_addr()?.port();
-                let Port { default, purpose, flag, .. } = port;
-                notes.push(format!("port {default} is in use: {purpose} has port {free} ({flag})"));
+                let Port { default, purpose, key, .. } = port;
+                notes
+                    .push(format!("port {default} is in use: {purpose} has port {free} (--{key})"));
                 *slot = Some(listener);
             }
-            Err(error) => {
-                errors.push(refusal(SocketAddr::new(ip, port.default), port.flag, &error))
-            }
+            Err(error) => errors.push(refusal(SocketAddr::new(ip, port.default), port.key, &error)),
         }
     }
     if !errors.is_empty() {
@@ -135,16 +135,16 @@ async fn bind_all(ip: IpAddr, ports: &[Port]) -> anyhow::Result<(Vec<TcpListener
     Ok((listeners.collect::<anyhow::Result<_>>()?, notes))
 }
 
-fn refusal(address: SocketAddr, flag: &str, error: &std::io::Error) -> String {
+fn refusal(address: SocketAddr, key: Key, error: &std::io::Error) -> String {
     match error.kind() {
         ErrorKind::AddrInUse => format!(
             "cannot listen on {address}: the port is in use; stop what uses it, or choose another with \
-             {flag} (0 takes a free one)"
+             --{key} (0 takes a free one)"
         ),
         ErrorKind::AddrNotAvailable => format!(
             "cannot listen on {address}: this host has no such address; choose another with --bind-address"
         ),
-        _ => format!("cannot listen on {address} ({flag}): {error}"),
+        _ => format!("cannot listen on {address} (--{key}): {error}"),
     }
 }
 
@@ -161,7 +161,12 @@ mod tests {
     }
 
     fn port(flag: &'static str, given: Option<u16>, default: u16) -> Port {
-        Port { flag, purpose: "the API", given, default }
+        Port {
+            key: Key::unchecked(flag.trim_start_matches('-')),
+            purpose: "the API",
+            given,
+            default,
+        }
     }
 
     #[tokio::test]

@@ -10,7 +10,7 @@ pub mod cluster_store;
 mod command;
 pub mod contexts;
 pub mod control_plane;
-mod copy_ports;
+pub mod copy_ports;
 pub mod directory;
 mod erasure;
 mod former_nodes;

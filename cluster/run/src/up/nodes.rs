@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::announce;
 use super::control_plane::ControlPlane;
+use super::copy_ports::CopyPorts;
 use super::directory::DataDir;
 use super::further;
 use super::kubelets::{Launcher, MAX_STARTING};
@@ -59,6 +60,7 @@ impl Nodes {
     /// The kubelets wait for `volumes_claimed`, or their pods would use the volumes at a former place.
     pub async fn start(
         options: &Settings,
+        copy: &CopyPorts,
         data_dir: &DataDir,
         cluster: &ControlPlane,
         listener: TcpListener,
@@ -76,7 +78,12 @@ impl Nodes {
         if let [first] = &mut plans[..]
             && let Some(runtime) = first.built_in.clone()
         {
-            first.runtime = Arc::new(runtime.with_published(ports.targets_of_first()));
+            let confined = if copy.is_beside_original() {
+                runtime.with_all_ports_confined()
+            } else {
+                runtime.with_published(ports.targets_of_first())
+            };
+            first.runtime = Arc::new(confined);
             if options.can_have_further_nodes() {
                 let settled = further::settle(roster, options.nodes, data_dir, cluster).await?;
                 keeper = Some((settled, runtime));

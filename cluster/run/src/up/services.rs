@@ -11,6 +11,7 @@ use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, load_balancer, unserved};
 use run_admin::manifests::client_of;
 use run_data_plane::{Dns, Legacy, Plan, User};
+use run_isolated::published;
 use run_process::endpoint::Address;
 use run_process::host::rootless;
 use run_process::leading::{Work, under_lease};
@@ -22,6 +23,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
+use super::copy_ports::{CopyPorts, NODE_PORT_ADDRESS};
 use super::ingress_ports::IngressPorts;
 use super::tls::Tls;
 use crate::node::ports::Exposure;
@@ -47,6 +49,8 @@ pub struct Services {
     /// False for an API alone, where tests of controllers expect no events but their own.
     has_nodes: bool,
     is_server: bool,
+    /// True for a copy that has its node ports at its bridge alone.
+    confines_node_ports: bool,
     tasks: Stage,
     /// Remarks about default ports that were replaced.
     pub notes: Vec<String>,
@@ -54,21 +58,30 @@ pub struct Services {
 
 impl Services {
     /// Checks the flags and takes the ports, before anything has started.
-    pub async fn bind(all: &Settings, runtime_dir: &Path, tasks: Stage) -> anyhow::Result<Self> {
+    pub async fn bind(
+        all: &Settings,
+        copy: &CopyPorts,
+        runtime_dir: &Path,
+        tasks: Stage,
+    ) -> anyhow::Result<Self> {
         all.check_services()?;
         check_privileges(&all.services).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
         let mut legacy = Legacy::find(runtime_dir).await;
         let mut ingress = match options.has_edge() {
             false => None,
-            true => Some(IngressPorts::bind(all, runtime_dir, &mut legacy).await?),
+            true => Some(IngressPorts::bind(all, copy, runtime_dir, &mut legacy).await?),
         };
         let notes = ingress.iter_mut().flat_map(|ports| ports.notes.drain(..)).collect();
         let of_ingress =
             ingress.iter().flat_map(|ports| &ports.numbers).map(|port| (port.bound, INGRESS));
         let of_store =
             [all.client_port, all.peer_port].into_iter().flatten().map(|port| (port, "the store"));
+        let are_node_ports_chosen = options.no_proxy
+            || options.proxy.has_node_port_addresses()
+            || all.per_node.publish.iter().any(|port| published::is_of_service(port, all));
         Ok(Self {
+            confines_node_ports: copy.is_beside_original() && !are_node_ports_chosen,
             reserved: options.load_balancer_on_nodes.then(|| of_ingress.chain(of_store).collect()),
             options,
             ranges: all.service_ranges.clone(),
@@ -84,9 +97,11 @@ impl Services {
         })
     }
 
-    /// The addresses of Ingresses and Gateways. Known until [`Self::start`].
+    /// The addresses of Ingresses, Gateways and a copy's node ports. Known until [`Self::start`].
     pub fn addresses(&self) -> Vec<Address> {
-        self.ingress.iter().flat_map(|ports| ports.addresses.clone()).collect()
+        let bridge = self.options.proxy.node_port_range;
+        let bridge = bridge.map(|range| Address::new(NODE_PORT_ADDRESS, range.addr()));
+        self.ingress.iter().flat_map(|ports| ports.addresses.clone()).chain(bridge).collect()
     }
 
     /// Notes the pod network of a node with containers, and routes the service range to it.
@@ -96,6 +111,14 @@ impl Services {
             (self.ranges.v4(), self.ranges.get().v6());
         if !self.options.no_proxy {
             add_route(&embedding).await;
+        }
+        if self.confines_node_ports {
+            let bridge = IpAddr::from(network::ipam::gateway(embedding.pod_range));
+            self.options.proxy.node_port_range = Some(bridge.into());
+            self.notes.push(format!(
+                "this copy leaves the machine's node ports and host ports to its original, and has its own at \
+                 {bridge}; --publish leads other ports there"
+            ));
         }
         let is_on_bridge = cluster.node_address.is_loopback() || node_netns::is_separate();
         if is_on_bridge && !self.options.no_proxy {

@@ -14,9 +14,21 @@ impl Containers {
         same
     }
 
+    /// The same runtime for a copy of a cluster, which leaves all ports of the host to its original.
+    pub fn with_all_ports_confined(&self) -> Self {
+        let mut same = self.clone();
+        same.confines_all_ports = true;
+        same
+    }
+
     pub(crate) fn confine(&self, ports: &mut [HostPort]) {
+        let bridge = ipam::gateway(self.config.pod_cidr);
         for port in ports {
-            confine(port, &self.published, ipam::gateway(self.config.pod_cidr));
+            if self.confines_all_ports {
+                port.host_ip = Some(bridge);
+            } else {
+                confine(port, &self.published, bridge);
+            }
         }
     }
 }

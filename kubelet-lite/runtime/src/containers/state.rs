@@ -29,6 +29,8 @@ use runtime_contract::events::Events;
 pub struct Containers {
     pub(crate) config: ContainersConfig,
     pub(crate) published: Vec<(network::Protocol, u16)>,
+    /// True if all host ports are at the bridge's address.
+    pub(crate) confines_all_ports: bool,
     pub(crate) names: Names,
     pub(crate) store: Store,
     pub(crate) available: Capabilities,
@@ -77,6 +79,7 @@ impl Containers {
                         .with_ipv6(config.ipv6),
                 ),
                 published: Vec::new(),
+                confines_all_ports: false,
                 proxy: Arc::default(),
                 rootless: Rootless::detect(),
                 stopping: CancellationToken::new(),

@@ -23,6 +23,7 @@ use crate::checkup;
 use crate::local_registry::LocalRegistry;
 use crate::up::announce::Announcement;
 use crate::up::contexts::{Contexts, RenewContexts};
+use crate::up::copy_ports::CopyPorts;
 use crate::up::directory::DataDir;
 use crate::up::preload::{Preload, Target};
 use crate::up::run_file::RunFile;
@@ -79,11 +80,17 @@ impl Life<'_> {
         let (options, path) = (self.options, self.data_dir.path());
         let mut signals = Signals::install()?.with_hangup()?;
         let stopper = Stopper::for_cluster(self.is_temporary())?;
+        let copy_ports = CopyPorts::read(options, path);
         let mut parts = Parts {
             stage: self.supervisor.stage(),
             endpoint: Endpoint::start(path, &self.supervisor, &stopper),
-            ports: Ports::bind(options, &self.data_dir.runtime()).await?,
-            registry: LocalRegistry::start(options.local_registry, path, self.supervisor.stage())?,
+            ports: Ports::bind(options, &copy_ports, &self.data_dir.runtime()).await?,
+            registry: LocalRegistry::start(
+                options.local_registry,
+                &copy_ports,
+                path,
+                self.supervisor.stage(),
+            )?,
             copy: KubeconfigCopy::for_sudo_user(path),
         };
         let api_url = parts.ports.urls.apiserver.clone();

@@ -18,6 +18,7 @@ use settings::key;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
+use crate::up::copy_ports::CopyPorts;
 use crate::up::ingress_ports::IngressPorts;
 use crate::up::listeners::{Listeners, Urls};
 
@@ -35,7 +36,11 @@ pub struct Ports {
 
 impl Ports {
     /// Takes all, so that a port in use changes nothing.
-    pub async fn bind(options: &Settings, runtime_dir: &Path) -> anyhow::Result<Self> {
+    pub async fn bind(
+        options: &Settings,
+        copy: &CopyPorts,
+        runtime_dir: &Path,
+    ) -> anyhow::Result<Self> {
         let mut of_nodes = Vec::new();
         for port in &options.per_node.publish {
             let socket = published::bind(port, options.bind_address)?;
@@ -44,7 +49,7 @@ impl Ports {
         // No other store reaches the members.
         let unshared = Settings { peer_port: Some(0), ..options.clone() };
         let Listeners { apiserver, urls, etcd, mut notes, .. } =
-            Listeners::bind(&unshared, local::files::parent(runtime_dir)).await?;
+            Listeners::bind(&unshared, copy).await?;
         let listeners = apiserver.map(|api| (api, API_PORT)).into_iter();
         let listeners = listeners.chain(etcd.map(|etcd| (etcd.client, STORE_PORT)));
         let relayed = |(listener, port): (TcpListener, u16)| {
@@ -53,7 +58,8 @@ impl Ports {
         let of_control_planes = listeners.map(relayed).collect::<Result<_, _>>()?;
         let (mut addresses, mut ingress_flags) = (Vec::new(), Vec::new());
         if options.services.has_edge() {
-            let ingress = IngressPorts::bind(options, runtime_dir, &mut Legacy::default()).await?;
+            let ingress =
+                IngressPorts::bind(options, copy, runtime_dir, &mut Legacy::default()).await?;
             for NodePort { usual, bound } in ingress.numbers {
                 let socket = ingress.sockets.get(&NodePort::socket_name(usual));
                 let socket: OwnedFd = socket.context("the Ingress has no port")?.try_clone()?;
