@@ -190,7 +190,7 @@ impl Values {
         let limit = start.saturating_add(bytes.max(1));
         let slots: Vec<_> = slots.take_while(|slot| slot.place.offset < limit).collect();
         let end = slots.last()?.place.end();
-        file.drop_cached(start..end);
+        file.drop_cached(from..end);
         let mut reader = Reader::default();
         let mut trusted = slots
             .iter()

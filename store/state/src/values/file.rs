@@ -25,6 +25,16 @@ pub(super) const PIECE_BYTES: usize = 128 << 10;
 /// Places that are looked up while writes wait: some microseconds.
 const LOOKUPS_PER_LOCK: usize = 128;
 
+/// The scrub drops cached pages in windows of this size. They are large beside the kernel's readahead, which
+/// would otherwise be dropped and read again, and a multiple of its folios, of which it drops only whole ones.
+const WINDOW_BYTES: u64 = 32 << 20;
+
+/// The windows that begin within `range`.
+fn windows_entered(range: Range<u64>) -> Option<Range<u64>> {
+    let start = range.start.next_multiple_of(WINDOW_BYTES);
+    (start < range.end).then(|| start..range.end.next_multiple_of(WINDOW_BYTES))
+}
+
 /// The open file. It lives as long as any of its values.
 #[derive(Debug)]
 pub(super) struct ValueFile {
@@ -182,14 +192,11 @@ impl ValueFile {
         }
     }
 
-    /// Makes the next read of `range` reach the disk.
+    /// Makes a pass through the file reach the disk, before the step that reads `range`.
     pub(super) fn drop_cached(&self, range: Range<u64>) {
-        // The kernel drops only whole folios, which have up to this size.
-        const FOLIO: u64 = 2 << 20;
-        base::system::drop_cached_range(
-            &self.file,
-            range.start / FOLIO * FOLIO..range.end.next_multiple_of(FOLIO),
-        );
+        if let Some(windows) = windows_entered(range) {
+            base::system::drop_cached_range(&self.file, windows);
+        }
     }
 
     pub(super) fn damaged(&self, place: Place) -> io::Error {
@@ -282,5 +289,19 @@ impl ValueFile {
     /// Bytes of the file's blocks.
     pub(super) fn disk_bytes(&self) -> u64 {
         self.file.metadata().map_or(0, |about| about.blocks() * 512)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pass_drops_each_window_once() {
+        const WINDOW: u64 = WINDOW_BYTES;
+        let steps = [0, 100, WINDOW, WINDOW + 1, WINDOW + 100, 3 * WINDOW + 1];
+        let dropped: Vec<_> =
+            steps.windows(2).filter_map(|step| windows_entered(step[0]..step[1])).collect();
+        assert_eq!(dropped, [0..WINDOW, WINDOW..2 * WINDOW, 2 * WINDOW..4 * WINDOW]);
     }
 }
