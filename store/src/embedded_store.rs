@@ -10,7 +10,7 @@ use crate::embedded::Embedded;
 use crate::lease::min_ttl;
 use crate::mvcc::{
     State, check_delete, check_delete_values, check_put, check_put_values, check_txn,
-    check_txn_values, is_read_only, read_only_txn, read_range,
+    check_txn_values, is_read_only, read_only_txn, read_page,
 };
 use crate::reply::{Reply, reply};
 use crate::types::*;
@@ -75,7 +75,7 @@ impl Embedded {
 impl Store for Embedded {
     async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
         let (state, header) = self.state_to_read(request.serializable).await?;
-        read_range(&state, header, &request)
+        read_page(&state, &self.published.counts, header, &request)
     }
 
     async fn txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
@@ -84,7 +84,7 @@ impl Store for Embedded {
         }
         check_txn(&txn, self.config.max_txn_ops)?;
         let (state, header) = self.state_to_read(txn.is_serializable()).await?;
-        read_only_txn(&state, header, &txn)
+        read_only_txn(&state, &self.published.counts, header, &txn)
     }
 
     async fn cleanup(&self, txn: Txn) -> Result<TxnResponse, Error> {

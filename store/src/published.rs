@@ -10,7 +10,7 @@ use crate::auth::Tokens;
 use crate::lease::Lessor;
 use crate::maintenance::Space;
 use crate::meters::Meters;
-use crate::mvcc::{Identity, State};
+use crate::mvcc::{Counts, Identity, State};
 use crate::raft::types::{LogId, StoredMembership, term_of};
 use crate::raft::waiters::Waiters;
 use crate::types::*;
@@ -26,6 +26,8 @@ pub struct Published {
     pub state: Arc<ArcSwap<State>>,
     /// The home of the values of `state`.
     pub values: Values,
+    /// The counts of large ranges of `state`, which its readers keep.
+    pub counts: Counts,
     pub membership: ArcSwap<StoredMembership>,
     pub hub: Arc<Hub>,
     pub lessor: Arc<Lessor>,
@@ -66,6 +68,7 @@ impl Published {
             hub: Hub::new(Arc::clone(&state)),
             state,
             values,
+            counts: Counts::default(),
             membership: ArcSwap::default(),
             lessor,
             meters: Meters::default(),

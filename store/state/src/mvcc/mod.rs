@@ -24,6 +24,7 @@ mod apply;
 mod check;
 mod compact;
 mod compare;
+mod counts;
 mod hash;
 mod machine;
 mod range;
@@ -33,8 +34,9 @@ mod sort;
 mod state;
 
 pub use check::{check_delete, check_put, check_txn, is_read_only};
+pub use counts::Counts;
 pub use machine::{Applied, Decision, Identity, Machine};
-pub use range::{read_only_txn, read_range};
+pub use range::{read_only_txn, read_page, read_range};
 pub use readable::{check_delete_values, check_put_values, check_txn_values};
 pub use rebuild::Rebuild;
 pub use state::{Changes, Side, State};

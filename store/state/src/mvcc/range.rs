@@ -2,10 +2,14 @@
 
 use super::check::check_range;
 use super::compare::choose;
+use super::counts::Counts;
 use super::sort::{is_sorted, sort};
 use super::state::State;
 use crate::Error;
 use crate::types::*;
+
+/// So many keys beyond a page are counted one by one, before [`Counts`] is asked for the whole range.
+const SHORT_REST: usize = 256;
 
 /// Answers `request` from `state`. `header` is the template of the response header.
 pub fn read_range(
@@ -13,21 +17,47 @@ pub fn read_range(
     header: Header,
     request: &RangeRequest,
 ) -> Result<RangeResponse, Error> {
+    read(state, None, header, request)
+}
+
+/// Like [`read_range`] on a member's published state, whose `counts` spare it the keys beyond the limit.
+pub fn read_page(
+    state: &State,
+    counts: &Counts,
+    header: Header,
+    request: &RangeRequest,
+) -> Result<RangeResponse, Error> {
+    read(state, Some(counts), header, request)
+}
+
+fn read(
+    state: &State,
+    counts: Option<&Counts>,
+    header: Header,
+    request: &RangeRequest,
+) -> Result<RangeResponse, Error> {
     check_range(request)?;
     state.check_revision(request.revision)?;
     let header = Header { revision: state.revision, ..header };
-    Ok(evaluate(state, header, request)?)
+    Ok(collect(state, counts, request).finish(header)?)
 }
 
 /// Answers a transaction that writes nothing in either branch.
-pub fn read_only_txn(state: &State, header: Header, txn: &Txn) -> Result<TxnResponse, Error> {
+pub fn read_only_txn(
+    state: &State,
+    counts: &Counts,
+    header: Header,
+    txn: &Txn,
+) -> Result<TxnResponse, Error> {
     let header = Header { revision: state.revision, ..header };
     let (succeeded, ops) = choose(state, txn)?;
     let responses = ops
         .iter()
         .map(|op| match op {
-            RequestOp::Range(range) => read_range(state, header, range).map(ResponseOp::Range),
-            RequestOp::Txn(txn) => read_only_txn(state, header, txn).map(ResponseOp::Txn),
+            RequestOp::Range(range) => {
+                read_page(state, counts, header, range).map(ResponseOp::Range)
+            }
+            RequestOp::Txn(txn) => read_only_txn(state, counts, header, txn).map(ResponseOp::Txn),
             RequestOp::Put(_) | RequestOp::DeleteRange(_) => {
                 unreachable!("the caller checked that the transaction only reads")
             }
@@ -45,14 +75,28 @@ pub(super) fn evaluate(
     header: Header,
     request: &RangeRequest,
 ) -> Result<RangeResponse, Damaged> {
+    collect(state, None, request).finish(header)
+}
+
+fn collect<'a>(state: &State, counts: Option<&Counts>, request: &'a RangeRequest) -> Collector<'a> {
     let historical = request.revision > 0 && request.revision < state.revision;
     let mut collector = Collector::new(request);
-    if historical {
-        state.at(&request.range, request.revision).for_each(|kv| collector.offer(kv));
+    let mut beyond = 0;
+    let mut goes_on = |kv: &KeyValue| {
+        beyond += usize::from(collector.is_full());
+        collector.offer(kv);
+        counts.is_none() || beyond <= SHORT_REST
+    };
+    let is_counted = if historical {
+        state.at(&request.range, request.revision).all(goes_on)
     } else {
-        state.live(&request.range).for_each(|kv| collector.offer(kv));
+        state.live(&request.range).all(|kv| goes_on(kv))
+    };
+    if let Some(counts) = counts.filter(|_| !is_counted) {
+        let revision = if historical { request.revision } else { state.revision };
+        collector.count = counts.count(state, &request.range, revision);
     }
-    collector.finish(header)
+    collector
 }
 
 /// Collects a range's response. Clones only the returned entries where possible.
@@ -74,9 +118,13 @@ impl<'a> Collector<'a> {
         Self { request, keep, kvs: Vec::new(), count: 0 }
     }
 
+    fn is_full(&self) -> bool {
+        self.kvs.len() >= self.keep
+    }
+
     fn offer(&mut self, kv: &KeyValue) {
         self.count += 1;
-        if self.kvs.len() >= self.keep || !passes(self.request, kv) {
+        if self.is_full() || !passes(self.request, kv) {
             return;
         }
         let mut kv = kv.clone();
