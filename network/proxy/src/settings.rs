@@ -138,8 +138,15 @@ impl Settings {
 
     /// The addresses whose node ports the kernel serves. Those on loopback are relayed.
     pub(crate) fn routed_node_addresses(&self, family: Family) -> Option<Vec<IpAddr>> {
-        let all = self.node_addresses.as_ref()?.iter().copied();
+        let all = self.node_addresses.as_ref()?.iter().copied().chain(self.separate_bridge());
         Some(all.filter(|ip| Family::of(*ip) == family && !ip.is_loopback()).collect())
+    }
+
+    /// Without root, the bridge's address if it is to have node ports. It is none of the host's then.
+    fn separate_bridge(&self) -> Option<IpAddr> {
+        let cluster = self.embedding.as_ref().filter(|_| network::node_netns::is_separate())?;
+        let bridge = IpAddr::from(network::ipam::gateway(cluster.pod_range));
+        self.config.node_port_ranges.iter().any(|range| range.contains(&bridge)).then_some(bridge)
     }
 
     /// The addresses to bind a health check node port to. IPv6's wildcard takes both families.
