@@ -19,7 +19,7 @@ const FORMS: [&str; 3] = [
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
 ];
 
-async fn start(store: Arc<Embedded>, disk: &Disk) -> World {
+pub async fn start(store: Arc<Embedded>, disk: &Disk) -> World {
     let faulty = Arc::new(FaultyStore { store: store.clone(), disk: disk.clone() });
     World::start(store, |config| config.store = faulty).await.expect("an apiserver")
 }

@@ -16,6 +16,7 @@ mod deletion;
 mod dry_run;
 mod encodings;
 mod extensions;
+mod forms;
 mod full_store;
 mod guards;
 mod history;

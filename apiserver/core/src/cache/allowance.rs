@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base::memory::{Budget, Share};
-use bytes::Bytes;
+
+use super::forms::FormStore;
 
 /// The allowances of all caches of one apiserver.
 #[derive(Debug)]
@@ -12,13 +13,15 @@ pub struct Shares {
     /// The rings, with their encoded events.
     pub(super) changes: Arc<Allowance>,
     /// Objects that are served in another form than the stored one.
-    pub(super) encodings: Arc<Allowance>,
+    pub(super) forms: Arc<FormStore>,
 }
 
 impl Shares {
     pub fn of(budget: Budget) -> Self {
-        let allowance = |share| Allowance::new(budget.share(share));
-        Self { changes: allowance(Share::Changes), encodings: allowance(Share::Encodings) }
+        Self {
+            changes: Allowance::new(budget.share(Share::Changes)),
+            forms: FormStore::new(budget.share(Share::Encodings)),
+        }
     }
 }
 
@@ -43,13 +46,6 @@ impl Allowance {
         self.used.fetch_add(bytes, Ordering::Relaxed);
         Charge { allowance: self.clone(), bytes }
     }
-
-    /// The same value, counted until its last clone is dropped; `None` if it does not fit.
-    pub fn keep(self: &Arc<Self>, value: &Bytes) -> Option<Bytes> {
-        (self.used() + value.len() <= self.limit).then(|| {
-            Bytes::from_owner(Charged { value: value.clone(), _charge: self.charge(value.len()) })
-        })
-    }
 }
 
 /// Bytes that count against an allowance until this is dropped.
@@ -69,16 +65,5 @@ impl Charge {
 impl Drop for Charge {
     fn drop(&mut self) {
         self.allowance.used.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
-struct Charged {
-    value: Bytes,
-    _charge: Charge,
-}
-
-impl AsRef<[u8]> for Charged {
-    fn as_ref(&self) -> &[u8] {
-        &self.value
     }
 }

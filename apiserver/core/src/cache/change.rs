@@ -7,8 +7,9 @@ use objects::object::Spliced;
 
 use super::allowance::{Allowance, Charge};
 use super::encoding::object_into;
+use super::forms::VersionId;
 use super::{DamagedObject, Entry};
-use crate::negotiation::{MediaType, event};
+use crate::negotiation::{Form, MediaType, event};
 
 /// Type of a watch event. The same change may be an addition for one watcher (the object enters its
 /// selector) and a modification for another.
@@ -32,6 +33,8 @@ impl ChangeType {
 /// The forms of an event that watchers share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameKind {
+    pub version: VersionId,
+    pub form: Form,
     pub media_type: MediaType,
     pub seen_as: ChangeType,
     /// True for the resource's projection in the place of the object.
@@ -124,6 +127,9 @@ impl Change {
 
     /// Counts what this change keeps in memory beyond the cache itself, as it enters a ring.
     pub(super) fn charge(&self, allowance: &Arc<Allowance>) {
+        if let Some(previous) = &self.previous {
+            previous.derived.drop_outdated();
+        }
         let previous = self.previous.as_ref().map_or(0, |entry| entry.index_bytes() + entry.size());
         self.held().charge = Some(allowance.charge(size_of::<Self>() + previous));
     }

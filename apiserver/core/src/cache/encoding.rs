@@ -1,17 +1,31 @@
 //! JSON responses copied from stored bytes, without parsing.
 
 use std::io::Write;
+use std::ops::Range;
 
-use objects::object::Spliced;
+use objects::object::{Spliced, splice_offset};
 
 use crate::cache::{DamagedObject, Entry};
 
 /// An object as an item of a typed list: upstream omits apiVersion and kind.
 pub fn item_into(out: &mut Vec<u8>, entry: &Entry) -> Result<(), DamagedObject> {
-    write!(out, "{{\"metadata\":{{\"resourceVersion\":\"{}\",", entry.mod_revision)
-        .expect("writing to memory cannot fail");
-    out.extend_from_slice(&entry.value()?[entry.metadata.start as usize + 1..]);
+    item_tail_into(out, &entry.value()?[entry.metadata.start as usize + 1..], entry.mod_revision);
     Ok(())
+}
+
+/// The same for a value that was converted to another version.
+pub fn converted_item_into(out: &mut Vec<u8>, value: &[u8], revision: i64) {
+    match splice_offset(value) {
+        Some(offset) => item_tail_into(out, &value[offset..], revision),
+        None => out.extend_from_slice(value),
+    }
+}
+
+/// `tail` follows the opening brace of the metadata.
+fn item_tail_into(out: &mut Vec<u8>, tail: &[u8], revision: i64) {
+    write!(out, "{{\"metadata\":{{\"resourceVersion\":\"{revision}\",")
+        .expect("writing to memory cannot fail");
+    out.extend_from_slice(tail);
 }
 
 /// An object with its version.
@@ -30,10 +44,14 @@ pub fn metadata_into(
     meta_version: &str,
     revision: i64,
 ) -> Result<(), DamagedObject> {
-    let value = entry.value()?;
-    let range = entry.metadata.start as usize + 1..entry.metadata.end as usize - 1;
-    partial_metadata_into(out, meta_version, revision, value.get(range).unwrap_or_default());
+    let head = entry.head()?;
+    partial_metadata_into(out, meta_version, revision, metadata_members(&head, &entry.metadata));
     Ok(())
+}
+
+/// What lies between the braces of the metadata at `place`.
+pub fn metadata_members<'v>(value: &'v [u8], place: &Range<u32>) -> &'v [u8] {
+    value.get(place.start as usize + 1..(place.end as usize).saturating_sub(1)).unwrap_or_default()
 }
 
 /// A PartialObjectMetadata around the encoded members of a metadata.

@@ -14,6 +14,7 @@ use serde_json::Value;
 use store_contract::Damaged;
 
 use super::fields::selectable_values;
+use super::forms::{Derived, FormKey, FormStore, Record, Retention, Shape, VersionId};
 use super::table_row::RowTemplate;
 use super::texts::Texts;
 use super::{DamagedObject, LabelBits};
@@ -22,6 +23,13 @@ use super::{DamagedObject, LabelBits};
 const NAMESPACE_AT: usize = 0;
 const NAME_AT: usize = 1;
 const LABELS_AT: usize = 2;
+
+/// A value's head is kept apart if the value has this size, and is several times as long as the head.
+const LARGE_BYTES: usize = 8 << 10;
+const LARGE_TO_HEAD: usize = 4;
+
+const HEAD: FormKey = FormKey { version: VersionId::CACHED, shape: Shape::Head };
+const CONVERTED: FormKey = FormKey { version: VersionId::CACHED, shape: Shape::Json };
 
 /// Errors of reading a stored value into the cache.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +48,10 @@ pub type Remake = Arc<dyn Fn(&Bytes) -> Option<Bytes> + Send + Sync>;
 enum Content {
     Kept(store_contract::Value),
     Remade(Box<Remade>),
+    /// Remade by a conversion, whose result is kept among the entry's forms.
+    Converted(Box<Remade>),
+    /// The result of a conversion webhook.
+    Pinned(Record),
     /// Lost before it was indexed.
     Lost(store_contract::Value),
 }
@@ -48,6 +60,12 @@ struct Remade {
     stored: store_contract::Value,
     remake: Remake,
     size: usize,
+}
+
+impl Remade {
+    fn make(&self) -> Result<Bytes, Damaged> {
+        Ok((self.remake)(&self.stored.read()?).expect("the same bytes were readable before"))
+    }
 }
 
 /// An object's bytes, and its index: all that selectors read, so that they leave the bytes on disk.
@@ -64,6 +82,7 @@ pub struct Entry {
     /// an Event; else by the first list in table form.
     pub table_row: OnceLock<Option<Box<RowTemplate>>>,
     parsed: OnceLock<Option<Arc<Value>>>,
+    pub derived: Derived,
 }
 
 impl Entry {
@@ -114,6 +133,7 @@ impl Entry {
             label_count: indexed.labels.len(),
             table_row: OnceLock::new(),
             parsed: OnceLock::new(),
+            derived: Derived::default(),
         }
     }
 
@@ -130,6 +150,7 @@ impl Entry {
             label_count: 0,
             table_row: OnceLock::new(),
             parsed: OnceLock::new(),
+            derived: Derived::default(),
         }
     }
 
@@ -163,6 +184,51 @@ impl Entry {
         self.content = Content::Remade(Box::new(Remade { stored, remake, size: self.size() }));
     }
 
+    /// Moves the value among the entry's forms. `convert` makes it again from `stored` if they lose it.
+    pub(super) fn convert_by(&mut self, stored: store_contract::Value, convert: Remake) {
+        if let Some(value) = self.in_memory() {
+            self.derived.keep(CONVERTED, value);
+        }
+        self.content =
+            Content::Converted(Box::new(Remade { stored, remake: convert, size: self.size() }));
+    }
+
+    /// True if the value differs from the stored one, for example by a new default.
+    pub fn is_converted(&self) -> bool {
+        matches!(self.content, Content::Converted(_))
+    }
+
+    /// Lets the entry keep its forms in `store`.
+    pub(super) fn attach(&mut self, store: &Arc<FormStore>) {
+        self.derived.store = Some(store.clone());
+    }
+
+    /// Keeps the head of a large value that is about to leave the heap, so that not even the first reader of its
+    /// metadata reads the body.
+    pub(super) fn keep_head(&self) {
+        if let Some(value) = self.in_memory().filter(|_| self.is_large()) {
+            self.derived.keep(HEAD, &value[..self.metadata.end as usize]);
+        }
+    }
+
+    fn is_large(&self) -> bool {
+        self.size() >= LARGE_BYTES.max(LARGE_TO_HEAD * self.metadata.end as usize)
+    }
+
+    /// Moves a webhook's result from the heap to `store`, if that has room.
+    pub(super) fn move_value_to(&mut self, store: &Arc<FormStore>) {
+        self.attach(store);
+        let record = self.in_memory().and_then(|value| store.keep(value, Retention::Pinned));
+        if let Some(record) = record {
+            self.content = Content::Pinned(record);
+        }
+    }
+
+    /// True for a webhook's result that has to be asked for again.
+    pub(super) fn is_discarded(&self) -> bool {
+        matches!(&self.content, Content::Pinned(record) if record.is_discarded())
+    }
+
     /// The value, if it is on the heap as it is served.
     pub(super) fn in_memory(&self) -> Option<&Bytes> {
         let Content::Kept(value) = &self.content else { return None };
@@ -174,19 +240,33 @@ impl Entry {
     pub fn value(&self) -> Result<Bytes, DamagedObject> {
         let read = match &self.content {
             Content::Kept(value) => value.read(),
-            Content::Remade(remade) => remade.stored.read().map(|stored| {
-                (remade.remake)(&stored).expect("the same bytes were readable before")
-            }),
+            Content::Remade(remade) => remade.make(),
+            Content::Converted(remade) => self.derived.get_or_make(CONVERTED, || remade.make()),
+            Content::Pinned(record) => {
+                // After a failure, the client's next attempt calls the webhook.
+                let value = self.derived.store.as_ref().and_then(|store| store.read(record));
+                value.map(Bytes::from).ok_or(Damaged::Repairing)
+            }
             Content::Lost(_) => Err(Damaged::Lost),
         };
         read.map_err(|cause| self.damaged(cause))
+    }
+
+    /// The value's beginning, at least up to the end of its metadata. The body of a large value is not read.
+    pub fn head(&self) -> Result<Bytes, DamagedObject> {
+        if self.in_memory().is_some() || !self.is_large() {
+            return self.value();
+        }
+        let end = self.metadata.end as usize;
+        self.derived.get_or_make(HEAD, || self.value().map(|value| value.slice(..end)))
     }
 
     /// Length of the value.
     pub fn size(&self) -> usize {
         match &self.content {
             Content::Kept(value) => value.len(),
-            Content::Remade(remade) => remade.size,
+            Content::Remade(remade) | Content::Converted(remade) => remade.size,
+            Content::Pinned(record) => record.length(),
             Content::Lost(_) => 0,
         }
     }
@@ -222,6 +302,12 @@ impl Entry {
             }
         }
         None
+    }
+
+    /// The keys and values of the labels, sorted by key.
+    pub fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        let keys = (0..self.label_count).map(|label| LABELS_AT + 2 * label);
+        keys.filter_map(|at| self.texts.get(at).zip(self.texts.get(at + 1)))
     }
 
     /// Value of a selectable field, by its position in the row.
@@ -303,6 +389,6 @@ mod tests {
         let expected = [Some("node-17"), Some("Running"), Some(""), None];
         assert_eq!(fields.map(|name| entry.field(&row, name)), expected);
         assert_eq!(entry.size(), value.len());
-        assert!(entry.index_bytes() < 400, "{}", entry.index_bytes());
+        assert!(entry.index_bytes() < 440, "{}", entry.index_bytes());
     }
 }

@@ -27,6 +27,7 @@ mod damage;
 pub mod encoding;
 mod entry;
 mod fields;
+pub mod forms;
 mod growth;
 #[cfg(test)]
 mod history_test;

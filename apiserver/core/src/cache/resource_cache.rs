@@ -232,8 +232,8 @@ impl ResourceCache {
         }
     }
 
-    /// Lets an entry hold the store's value and no other. Clear text is never kept, and a converted
-    /// value only while its share of the budget has room.
+    /// Lets an entry hold the store's value and no other. A converted value moves among the entry's forms, which
+    /// are sealed, so no clear text is kept.
     fn avoid_copy(&self, entry: &mut Entry, kv: &KeyValue, text: &Text, shares: &Shares) {
         let stored = if text.decrypt.is_none() && text.clear.as_ptr() != text.stored.as_ptr() {
             // Only a KMS plug-in could decrypt it again.
@@ -243,23 +243,33 @@ impl ResourceCache {
         } else {
             kv.value.clone()
         };
-        let converted = entry.in_memory().filter(|value| value.as_ptr() != text.clear.as_ptr());
-        let remake: Remake = match (text.decrypt.clone(), converted) {
-            (None, None) => return entry.keep(stored),
-            (Some(decrypt), None) => decrypt,
-            (Some(decrypt), Some(_)) => {
-                let row = self.row.clone();
-                Arc::new(move |stored| served_value(&row, &decrypt(stored)?).ok())
-            }
-            (None, Some(converted)) => {
-                if let Some(kept) = shares.encodings.keep(converted) {
-                    return entry.keep(kept.into());
-                }
-                let row = self.row.clone();
-                Arc::new(move |stored| served_value(&row, stored).ok())
-            }
-        };
-        entry.remake_by(stored, remake);
+        let is_converted =
+            entry.in_memory().is_some_and(|value| value.as_ptr() != text.clear.as_ptr());
+        entry.attach(&shares.forms);
+        if !is_resident(&self.row)
+            && (is_converted || text.decrypt.is_some() || stored.in_memory().is_none())
+        {
+            entry.keep_head();
+        }
+        let decrypt = text.decrypt.clone();
+        if !is_converted {
+            return match decrypt {
+                Some(decrypt) => entry.remake_by(stored, decrypt),
+                None => entry.keep(stored),
+            };
+        }
+        let row = self.row.clone();
+        let convert: Remake = Arc::new(move |stored| match &decrypt {
+            Some(decrypt) => served_value(&row, &decrypt(stored)?).ok(),
+            None => served_value(&row, stored).ok(),
+        });
+        // The readers of a resident resource must not wait for the scratch file. Unless it is encrypted, its
+        // converted value stays on the heap in the place of the stored one.
+        if !is_resident(&self.row) {
+            entry.convert_by(stored, convert);
+        } else if text.decrypt.is_some() {
+            entry.remake_by(stored, convert);
+        }
     }
 
     /// For decisions that need every object of the resource.
@@ -407,7 +417,7 @@ fn with_current_schema(row: &Resource, stored: &Bytes) -> Result<Bytes, EntryErr
 
 #[cfg(test)]
 mod tests {
-    use base::memory::{Budget, Share};
+    use base::memory::Budget;
     use objects::object::encode;
     use serde_json::json;
 
@@ -451,34 +461,30 @@ mod tests {
     }
 
     #[test]
-    fn converted_values_are_kept_within_their_share_and_clear_text_never() {
-        let budget = Budget::from_bytes(8 << 10);
-        let (cache, shares) = (cache("namespaces"), Shares::of(budget));
-        // Upstream ends its JSON with a line break.
-        let foreign = |name: usize| {
-            let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name.to_string()}});
-            Bytes::from(format!("{object}\n"))
-        };
-        let is_kept = |entry: &Entry| entry.in_memory().is_some();
-        let (key, mut encrypted) = change_of("namespaces/0", Some(foreign(0)));
-        let text = encrypted.as_mut().unwrap().text.as_mut().unwrap();
-        text.decrypt = Some(Arc::new(move |_: &Bytes| Some(foreign(0))));
-        cache.apply(1, &[(key, encrypted)], &shares);
-        assert!(!is_kept(&cache.get(b"0").unwrap()));
-        for name in 1..100 {
-            let change = change_of(&format!("namespaces/{name}"), Some(foreign(name)));
-            cache.apply(1 + name as i64, &[change], &shares);
+    fn converted_values_stay_on_the_heap_only_if_resident_and_not_encrypted() {
+        for (plural, kind, is_encrypted, is_on_heap) in [
+            ("namespaces", "Namespace", false, true),
+            ("namespaces", "Namespace", true, false),
+            ("nodes", "Node", false, false),
+            ("nodes", "Node", true, false),
+        ] {
+            // Upstream ends its JSON with a line break.
+            let object = json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}});
+            let foreign = Bytes::from(format!("{object}\n"));
+            for budget in [Budget::from_bytes(0), Budget::default()] {
+                let cache = cache(plural);
+                let directory = cache.row.storage_prefix.trim_start_matches("/registry/");
+                let (key, mut stored) = change_of(&format!("{directory}/a"), Some(foreign.clone()));
+                if is_encrypted {
+                    let text = stored.as_mut().unwrap().text.as_mut().unwrap();
+                    text.decrypt = Some(Arc::new(|stored: &Bytes| Some(stored.clone())));
+                }
+                cache.apply(1, &[(key, stored)], &Shares::of(budget));
+                let entry = cache.get(b"a").unwrap();
+                assert_eq!(entry.in_memory().is_some(), is_on_heap, "{plural}");
+                assert_eq!(entry.value().unwrap(), served_value(&cache.row, &foreign).unwrap());
+            }
         }
-        let mut kept = 0;
-        for entry in cache.snapshot(0).objects.values() {
-            let expected = served_value(&cache.row, &foreign(entry.name().parse().unwrap()));
-            assert_eq!(entry.value().unwrap(), expected.unwrap());
-            kept += if is_kept(entry) { entry.size() } else { 0 };
-        }
-        assert!(kept > 0 && kept <= budget.share(Share::Encodings), "{kept}");
-        assert_eq!((cache.len(), shares.encodings.used()), (100, kept));
-        drop(cache);
-        assert_eq!((shares.encodings.used(), shares.changes.used()), (0, 0));
     }
 
     #[test]

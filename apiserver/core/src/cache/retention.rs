@@ -71,12 +71,18 @@ mod tests {
     use store_contract::KeyValue;
 
     use super::super::allowance::Shares;
+    use super::super::forms::VersionId;
     use super::super::{ChangeType, FrameKind, Interest, ResourceCache};
     use super::*;
-    use crate::negotiation::MediaType;
+    use crate::negotiation::{Form, MediaType};
 
-    const FRAME: FrameKind =
-        FrameKind { media_type: MediaType::Json, seen_as: ChangeType::Added, is_projected: false };
+    const FRAME: FrameKind = FrameKind {
+        version: VersionId::CACHED,
+        form: Form::Objects,
+        media_type: MediaType::Json,
+        seen_as: ChangeType::Added,
+        is_projected: false,
+    };
 
     struct World {
         caches: Caches,

@@ -39,7 +39,7 @@ impl Registry {
         }
     }
 
-    /// A cached object in the version of `kind`.
+    /// A cached object as [`Kind::value`] takes it: after the webhook, if there is one.
     pub async fn view_entry(
         &self,
         kind: &Kind,
@@ -48,6 +48,6 @@ impl Registry {
         if let Some(converter) = &kind.converter {
             converter.entries(self, vec![&mut entry]).await?;
         }
-        Ok(kind.entry(&entry)?)
+        Ok(entry)
     }
 }

@@ -16,7 +16,8 @@ use super::conversion::Converter;
 use super::metadata::metadata_mut;
 use super::ownership::take_sent;
 use super::rules::Rules;
-use crate::cache::{DamagedObject, Entry, ResourceCache};
+use crate::cache::forms::VersionId;
+use crate::cache::{DamagedObject, ResourceCache};
 use crate::kinds::{Hooks, hooks};
 
 pub struct Kind {
@@ -25,6 +26,7 @@ pub struct Kind {
     /// have a schema of their own, in the row.
     pub schema: Option<&'static Schema>,
     has_protobuf: bool,
+    pub version_id: VersionId,
     pub cache: Arc<ResourceCache>,
     pub hooks: &'static dyn Hooks,
     /// The kind in its stored version, if that is another one.
@@ -43,7 +45,19 @@ impl Kind {
         let hooks = hooks(&row);
         let converter = Converter::of(&row).map(Arc::new);
         let (unset, rules) = Default::default();
-        Self { row, schema, has_protobuf, cache, hooks, stored: None, unset, converter, rules }
+        let version_id = VersionId::from_row(&row);
+        Self {
+            row,
+            schema,
+            has_protobuf,
+            version_id,
+            cache,
+            hooks,
+            stored: None,
+            unset,
+            converter,
+            rules,
+        }
     }
 
     /// A version of a kind that is stored in another one.
@@ -154,15 +168,6 @@ impl Kind {
     /// True if clients may ask for the objects in protobuf.
     pub fn has_protobuf(&self) -> bool {
         self.has_protobuf
-    }
-
-    /// The same for a cached object.
-    pub fn entry(&self, entry: &Arc<Entry>) -> Result<Arc<Entry>, DamagedObject> {
-        if self.is_stored() || self.converter.is_some() {
-            return Ok(entry.clone());
-        }
-        let viewed = Entry::read(&self.row, &self.view_bytes(&entry.value()?), entry.mod_revision);
-        Ok(viewed.map_or_else(|_| entry.clone(), Arc::new))
     }
 
     /// The object's key in the store.

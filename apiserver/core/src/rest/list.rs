@@ -7,6 +7,8 @@ use bytes::Bytes;
 use http::Response;
 use objects::object::{Spliced, splice_offset};
 use resources::Status;
+use serde_json::json;
+use store_contract::KeyValue;
 
 use super::list_options::{ListOptions, parse_version};
 use super::list_response::{ItemForm, list_body, list_metadata};
@@ -16,27 +18,75 @@ use crate::cache::encoding::{metadata_into, object_into};
 use crate::cache::{Entry, read_value};
 use crate::call::Call;
 use crate::filter::Filter;
-use crate::negotiation::{Form, MediaType};
+use crate::negotiation::{Form, MediaType, not_encodable};
+use crate::registry::conversion::Messages;
 use crate::registry::{Kind, Written, unreadable};
-use crate::response::{Reply, json_response};
+use crate::response::{Reply, json_response, typed_response};
 use crate::table;
 
 /// GET of one object: from the store as of now, or with a resourceVersion from the cache.
 pub async fn get(call: &Call, kind: &Kind) -> Reply {
-    let form = call.accept().form(true)?;
+    let (form, media_type) = call.accept().output(true)?;
     let registry = &call.state.registry;
     let (namespace, name) = (call.path.namespace.as_str(), call.path.name.as_str());
     let namespace = if kind.row.namespaced { namespace } else { "" };
     let version = call.query.get("resourceVersion").map(parse_version).transpose()?;
     let Some(revision) = version else {
         let kv = registry.stored(kind, namespace, name).await?;
+        let is_copy = form == Form::Objects
+            && media_type != MediaType::Protobuf
+            && kind.row.custom.is_none()
+            && kind.is_stored();
+        if !is_copy && let Some(entry) = equivalent_entry(kind, &kv) {
+            return cached_response(call, kind, &entry, form, media_type);
+        }
         return object_response(call, kind, 200, (&read_value(&kv)?, kv.mod_revision), form).await;
     };
     registry.wait_for(revision).await?;
     let entry = kind.cache.get(&kind.suffix(namespace, name));
     kind.cache.check_not_retired()?;
     let entry = entry.ok_or_else(|| Status::not_found(kind.target(name)))?;
-    entry_response(call, kind, 200, &*registry.view_entry(kind, entry).await?, form)
+    cached_response(call, kind, &*registry.view_entry(kind, entry).await?, form, media_type)
+}
+
+/// The cached entry of a value that the store has just returned, if both give the same response.
+fn equivalent_entry(kind: &Kind, kv: &KeyValue) -> Option<Arc<Entry>> {
+    // As upstream, a read from the store asks the webhook.
+    if kind.converter.is_some() {
+        return None;
+    }
+    let entry = kind.cache.unchanged_entry(kv).filter(|entry| !entry.is_lost())?;
+    // On its way through the storage version, the object may have lost fields that this version has.
+    (kind.is_stored() || !entry.is_converted()).then_some(entry)
+}
+
+/// The response with a cached object, from the forms that its entry keeps.
+fn cached_response(
+    call: &Call,
+    kind: &Kind,
+    entry: &Entry,
+    form: Form,
+    media_type: MediaType,
+) -> Reply {
+    let protobuf = |meta_version: Option<&str>| -> Reply {
+        let messages = Messages::new(kind, meta_version).map_err(not_encodable)?;
+        Ok(typed_response(200, MediaType::Protobuf.name(), messages.object(kind, entry)?))
+    };
+    let revision = entry.mod_revision;
+    let mut out = Vec::new();
+    match form {
+        Form::Objects if media_type == MediaType::Protobuf => return protobuf(None),
+        Form::Metadata { version } if media_type == MediaType::Protobuf => {
+            return protobuf(Some(version));
+        }
+        Form::Objects => object_into(&mut out, &Spliced::new(&kind.value(entry)?, revision)),
+        Form::Metadata { version } => kind.metadata_into(&mut out, entry, version, revision)?,
+        Form::Table { version } => {
+            let renderer = table_options(call)?.renderer(&kind.row, version);
+            renderer.cached_into(&mut out, kind, entry, revision, true)?;
+        }
+    }
+    Ok(json_response(200, Bytes::from(out)))
 }
 
 /// The response with an object that was just read or written, in the accepted form.
@@ -76,7 +126,12 @@ fn entry_response(call: &Call, kind: &Kind, code: u16, entry: &Entry, form: Form
         Form::Table { version } => {
             let options = table_options(call)?;
             let renderer = options.renderer(&kind.row, version);
-            renderer.cached_into(&mut out, entry, entry.mod_revision, true)?;
+            renderer.one_into(
+                &mut out,
+                &entry.object()?.unwrap_or_else(|| json!({})),
+                entry.mod_revision,
+                true,
+            );
         }
     }
     Ok(json_response(code, Bytes::from(out)))
@@ -101,7 +156,7 @@ pub async fn list(call: &Call, kind: &Arc<Kind>) -> Reply {
     page_response(call, kind, page, output).await
 }
 
-/// Objects of another version than the stored one are converted one at a time, while they are sent.
+/// Objects that no reader has had in this form are converted one at a time.
 pub async fn page_response(
     call: &Call,
     kind: &Arc<Kind>,

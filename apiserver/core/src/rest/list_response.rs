@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use axum::body::Body;
+use objects::object::Spliced;
 use resources::resource::Resource;
 
 use super::read::Page;
 use crate::cache::DamagedObject;
-use crate::cache::encoding::{item_into, metadata_into, object_into};
+use crate::cache::encoding::{converted_item_into, item_into, object_into};
 use crate::registry::Kind;
 use crate::response::array_body;
 
@@ -59,13 +60,16 @@ pub fn list_body(served: &Arc<Kind>, page: Page, form: ItemForm) -> Result<Body,
         "{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{metadata},\"items\":["
     );
     array_body(head.into_bytes(), page.entries, b"]}\n", move |out, entry| {
-        let entry = &*served.entry(entry)?;
+        let revision = entry.mod_revision;
         match form {
-            ItemForm::Object => item_into(out, entry),
-            ItemForm::Whole => entry.spliced().map(|spliced| object_into(out, &spliced)),
-            ItemForm::Metadata { version } => {
-                metadata_into(out, entry, version, entry.mod_revision)
+            ItemForm::Object if served.converts_entries() => {
+                served.value(entry).map(|value| converted_item_into(out, &value, revision))
             }
+            ItemForm::Object => item_into(out, entry),
+            ItemForm::Whole => {
+                served.value(entry).map(|value| object_into(out, &Spliced::new(&value, revision)))
+            }
+            ItemForm::Metadata { version } => served.metadata_into(out, entry, version, revision),
         }
     })
 }

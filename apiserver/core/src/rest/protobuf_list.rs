@@ -1,9 +1,9 @@
 //! Body of a LIST in protobuf.
 //!
-//! The length of all items comes first, so each is encoded before anything is sent. What exceeds
-//! `MAX_HELD_BYTES` is not kept, but encoded again when its turn comes: a list of any length costs
-//! its connection a limited amount of memory.
+//! The length of all items comes first. An entry knows that of its message from the first conversion on, so later
+//! lists only add numbers up, and then copy the messages one chunk at a time.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -11,45 +11,52 @@ use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, Response};
 use objects::protobuf::List;
-use resources::Status;
 
 use super::list_response::{ItemForm, list_metadata};
 use super::read::Page;
 use crate::cache::Entry;
-use crate::cache::encoding::{metadata_into, object_into};
 use crate::negotiation::{MediaType, not_encodable};
 use crate::registry::Kind;
+use crate::registry::conversion::{MessageError, Messages};
 use crate::response::Reply;
 
 /// Size at which a chunk is sent.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Maximum size of encoded items that wait for the length of the rest.
+/// Maximum size of new messages that a list holds because their entries cannot keep them.
 const MAX_HELD_BYTES: usize = 8 << 20;
+
+/// Bytes of new messages after which other requests get a turn, and this one can time out: some milliseconds.
+const YIELD_BYTES: usize = 1 << 20;
 
 pub async fn protobuf_list(kind: &Arc<Kind>, page: Page, form: ItemForm) -> Reply {
     let (api_version, name) = form.list_kind(&kind.row);
     let list = List::new(&api_version, &name, &list_metadata(&page)).map_err(not_encodable)?;
-    let mut items =
-        Items { kind: kind.clone(), list, form, entries: page.entries, next: 0, json: Vec::new() };
-    let mut held = Vec::new();
-    let (mut length, mut sent_later) = (0, items.entries.len());
-    while let Some(chunk) = items.chunk()? {
-        length += chunk.len();
-        if length <= MAX_HELD_BYTES {
-            held.push(chunk);
-            sent_later = items.next;
-        }
-        // Other requests go on meanwhile, and this one can time out.
-        tokio::task::yield_now().await;
-    }
-    items.next = sent_later;
-    let begin = Bytes::from(items.list.begin(length));
+    let meta_version = match form {
+        ItemForm::Object | ItemForm::Whole => None,
+        ItemForm::Metadata { version } => Some(version),
+    };
+    let mut items = Items {
+        kind: kind.clone(),
+        messages: Messages::new(kind, meta_version).map_err(not_encodable)?,
+        entries: page.entries,
+        next: 0,
+        held: VecDeque::new(),
+    };
+    let length = items.measure().await?;
+    let begin = list.begin(length);
     let length = begin.len() + length + List::END.len();
-    let later = std::iter::from_fn(move || items.chunk().map_err(|it| it.message).transpose());
-    let parts = std::iter::once(begin).chain(held).map(Ok);
-    let parts = parts.chain(later).chain([Ok(Bytes::from_static(List::END))]);
-    let mut response = Response::new(Body::from_stream(futures::stream::iter(parts)));
+    let first = items.chunk(begin)?;
+    let body = if items.is_sent() {
+        Body::from(first)
+    } else {
+        let later = std::iter::from_fn(move || {
+            (!items.is_sent())
+                .then(|| items.chunk(Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4)))
+        });
+        Body::from_stream(futures::stream::iter(std::iter::once(Ok(first)).chain(later)))
+    };
+    let mut response = Response::new(body);
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(MediaType::Protobuf.name()));
     headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
@@ -58,36 +65,65 @@ pub async fn protobuf_list(kind: &Arc<Kind>, page: Page, form: ItemForm) -> Repl
 
 struct Items {
     kind: Arc<Kind>,
-    list: List,
-    form: ItemForm,
+    messages: Messages,
     entries: Vec<Arc<Entry>>,
     next: usize,
-    /// The current object, with its resourceVersion.
-    json: Vec<u8>,
+    /// Messages that their entries cannot keep, with their positions.
+    held: VecDeque<(usize, Vec<u8>)>,
 }
 
 impl Items {
-    /// The next items; `None` at the end. The same entries give the same bytes.
-    fn chunk(&mut self) -> Result<Option<Bytes>, Status> {
-        let mut out = Vec::new();
-        while let Some(entry) = self.entries.get(self.next) {
-            let entry = &*self.kind.entry(entry)?;
-            self.json.clear();
-            match self.form {
-                ItemForm::Object | ItemForm::Whole => {
-                    object_into(&mut self.json, &entry.spliced()?)
-                }
-                ItemForm::Metadata { version } => {
-                    metadata_into(&mut self.json, entry, version, entry.mod_revision)?;
-                }
+    /// The length of all items. Converts those that never were.
+    async fn measure(&mut self) -> Result<usize, MessageError> {
+        let key = self.messages.key;
+        let mut total = 0;
+        let mut held_bytes = 0;
+        let mut made_bytes = 0;
+        for (position, entry) in self.entries.iter().enumerate() {
+            if let Some(length) = entry.derived.length(key) {
+                total += List::item_length(length);
+                continue;
             }
-            self.list.item_into(&mut out, &self.json).map_err(not_encodable)?;
-            self.next += 1;
-            if out.len() >= CHUNK_BYTES {
-                break;
+            let message = self.messages.make(&self.kind, entry)?;
+            total += List::item_length(message.len());
+            made_bytes += message.len();
+            if !entry.derived.keep(key, &message)
+                && held_bytes + message.capacity() <= MAX_HELD_BYTES
+            {
+                held_bytes += message.capacity();
+                self.held.push_back((position, message));
+            }
+            if made_bytes >= YIELD_BYTES {
+                made_bytes = 0;
+                tokio::task::yield_now().await;
             }
         }
-        Ok((!out.is_empty()).then(|| out.into()))
+        Ok(total)
+    }
+
+    fn is_sent(&self) -> bool {
+        self.next == self.entries.len()
+    }
+
+    /// Fills a chunk with the next items, and after the last one with the list's end.
+    fn chunk(&mut self, mut out: Vec<u8>) -> Result<Bytes, MessageError> {
+        while out.len() < CHUNK_BYTES
+            && let Some(entry) = self.entries.get(self.next)
+        {
+            match self.held.front() {
+                Some((position, message)) if *position == self.next => {
+                    List::begin_item(&mut out, message.len());
+                    out.extend_from_slice(message);
+                    self.held.pop_front();
+                }
+                _ => self.messages.append(&mut out, &self.kind, entry, &List::begin_item)?,
+            }
+            self.next += 1;
+        }
+        if self.is_sent() {
+            out.extend_from_slice(List::END);
+        }
+        Ok(out.into())
     }
 }
 

@@ -56,6 +56,6 @@ pub fn list_body(
     options.renderer(&kind.row, version).begin_into(&mut out, metadata);
     let kind = kind.clone();
     array_body(out, entries, b"]}", move |out, entry| {
-        options.renderer(&kind.row, version).entry_into(out, &*kind.entry(entry)?)
+        options.renderer(&kind.row, version).cached_row_into(out, &kind, entry)
     })
 }

@@ -6,12 +6,15 @@
 use std::io::Write;
 use std::str::FromStr;
 
+use bytes::Bytes;
 use objects::object::decode;
 use resources::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
-use crate::cache::table_row::{RowTemplate, conditions_into};
+use crate::cache::forms::Shape;
+use crate::cache::table_row::{AgingRow, RowTemplate, conditions_into};
 use crate::cache::{DamagedObject, Entry};
+use crate::registry::Kind;
 
 /// Part of the object that each row includes, by `?includeObject=`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,6 +75,10 @@ impl<'a> Renderer<'a> {
         out.extend_from_slice(b"{\"cells\":");
         write_json(out, &self.resource.cells(object, self.now).into());
         conditions_into(out, self.resource, object);
+        self.end_row(out, object, revision);
+    }
+
+    fn end_row(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
         if let Some(included) = self.included(object, revision) {
             out.extend_from_slice(b",\"object\":");
             write_json(out, &included);
@@ -79,23 +86,64 @@ impl<'a> Renderer<'a> {
         out.push(b'}');
     }
 
-    /// The row of a cached object. The form that kubectl asks for is kept with the entry.
-    pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) -> Result<(), DamagedObject> {
+    /// True for the form that kubectl asks for, which is the one that entries keep.
+    fn is_kept_form(&self) -> bool {
+        (self.include, self.version) == (IncludeObject::Metadata, "v1")
+    }
+
+    /// The row of a cached object, in the version of `kind`.
+    pub fn cached_row_into(
+        &self,
+        out: &mut Vec<u8>,
+        kind: &Kind,
+        entry: &Entry,
+    ) -> Result<(), DamagedObject> {
+        if kind.row.custom.is_none() && kind.is_stored() {
+            return self.entry_into(out, entry);
+        }
+        if self.is_kept_form() {
+            let make = || {
+                kind.convert_value(entry).map(|value| self.packed_row(&value, entry.mod_revision))
+            };
+            let packed = entry.derived.get_or_make(kind.form_key(Shape::TableRow), make)?;
+            if let Some(row) = AgingRow::unpack(&packed) {
+                row.write(out, self.now);
+                return Ok(());
+            }
+        }
+        self.row_into(out, &parse_or_empty(&kind.value(entry)?), entry.mod_revision);
+        Ok(())
+    }
+
+    /// A whole row as a form; empty if it has to be computed for each reader.
+    fn packed_row(&self, value: &[u8], revision: i64) -> Bytes {
+        let object = parse_or_empty(value);
+        let Some(row) = AgingRow::new(self.resource, &object) else { return Bytes::new() };
+        let mut packed = row.pack();
+        self.end_row(&mut packed, &object, revision);
+        packed.into()
+    }
+
+    /// The row of a built-in object in its stored version.
+    fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) -> Result<(), DamagedObject> {
+        if self.is_kept_form()
+            && let Some(Some(template)) = entry.table_row.get()
+        {
+            template.write(out, entry, &entry.head()?, self.now);
+            return Ok(());
+        }
         let value = entry.value()?;
         let template = || {
             let (object, managed) = decode(&value).ok()?;
             RowTemplate::new(self.resource, entry, &value, &object, managed)
         };
-        if self.resource.custom.is_none()
-            && (self.include, self.version) == (IncludeObject::Metadata, "v1")
+        if self.is_kept_form()
             && let Some(template) = entry.table_row.get_or_init(template)
         {
             template.write(out, entry, &value, self.now);
             return Ok(());
         }
-        // One that cannot be parsed is shown as empty, so that the rest of the table is shown.
-        let object = decode(&value).map_or_else(|_| json!({}), |(object, _)| object);
-        self.row_into(out, &object, entry.mod_revision);
+        self.row_into(out, &parse_or_empty(&value), entry.mod_revision);
         Ok(())
     }
 
@@ -107,8 +155,7 @@ impl<'a> Renderer<'a> {
     /// The table of a single object: the response to a GET, or one event of a watch. A watch sends
     /// the columns with its first table only.
     pub fn one_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64, with_columns: bool) {
-        let columns = if with_columns { self.columns_json() } else { Value::Null };
-        self.open(out, &json!({"resourceVersion": revision.to_string()}).to_string(), &columns);
+        self.open_one(out, revision, with_columns);
         self.row_into(out, object, revision);
         self.end_into(out);
     }
@@ -117,12 +164,24 @@ impl<'a> Renderer<'a> {
     pub fn cached_into(
         &self,
         out: &mut Vec<u8>,
+        kind: &Kind,
         entry: &Entry,
         revision: i64,
         with_columns: bool,
     ) -> Result<(), DamagedObject> {
-        self.one_into(out, &entry.object()?.unwrap_or_else(|| json!({})), revision, with_columns);
+        self.open_one(out, revision, with_columns);
+        if revision == entry.mod_revision {
+            self.cached_row_into(out, kind, entry)?;
+        } else {
+            self.row_into(out, &parse_or_empty(&kind.convert_value(entry)?), revision);
+        }
+        self.end_into(out);
         Ok(())
+    }
+
+    fn open_one(&self, out: &mut Vec<u8>, revision: i64, with_columns: bool) {
+        let columns = if with_columns { self.columns_json() } else { Value::Null };
+        self.open(out, &json!({"resourceVersion": revision.to_string()}).to_string(), &columns);
     }
 
     /// The table of a bookmark. As upstream it has one row, which includes the object's annotations even if
@@ -174,6 +233,11 @@ impl<'a> Renderer<'a> {
             }
         }
     }
+}
+
+/// An object that cannot be parsed is shown as empty, so that the rest of the table is shown.
+fn parse_or_empty(value: &[u8]) -> Value {
+    decode(value).map_or_else(|_| json!({}), |(object, _)| object)
 }
 
 fn column_json(column: &Column) -> Value {

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use resources::Status;
 use serde_json::json;
 
-use crate::cache::encoding::metadata_into;
 use crate::cache::{Change, ChangeType, DamagedObject, Entry, FrameKind, frame};
-use crate::negotiation::{Form, MediaType, event};
+use crate::negotiation::{Form, MediaType, event, not_encodable};
 use crate::registry::Kind;
+use crate::registry::conversion::{MessageError, Messages};
 use crate::table;
 
 /// Writes a part of an entry's value as JSON, with a revision.
@@ -20,6 +20,8 @@ pub struct Renderer {
     kind: Arc<Kind>,
     form: Form,
     media_type: MediaType,
+    /// Set for a watch in protobuf.
+    messages: Option<Messages>,
     options: table::Options,
     /// A Table's columns are sent with its first event only.
     columns_sent: bool,
@@ -31,7 +33,16 @@ impl Renderer {
         (form, media_type): (Form, MediaType),
         options: table::Options,
     ) -> Self {
-        Self { projection: None, kind, form, media_type, options, columns_sent: false }
+        let meta_version = match form {
+            Form::Metadata { version } => Some(version),
+            Form::Objects | Form::Table { .. } => None,
+        };
+        let messages = if media_type == MediaType::Protobuf {
+            Messages::new(&kind, meta_version).ok()
+        } else {
+            None
+        };
+        Self { projection: None, kind, form, media_type, messages, options, columns_sent: false }
     }
 
     /// Sends a projection in the place of each object.
@@ -48,38 +59,85 @@ impl Renderer {
         version: i64,
     ) -> Result<Bytes, DamagedObject> {
         let Some(entry) = change.shown(seen_as) else { return Ok(Bytes::new()) };
-        if self.form != Form::Objects || !self.kind.is_stored() || version != change.revision {
+        let is_shared = match self.form {
+            Form::Objects => true,
+            // In JSON it is a copy, and often the garbage collector is its only reader.
+            Form::Metadata { .. } => self.media_type == MediaType::Protobuf,
+            Form::Table { .. } => false,
+        };
+        if !is_shared || version != change.revision {
             return self.entry(entry, seen_as, version);
         }
-        // Encoded once for all watchers of the stored version.
-        let (media_type, is_projected) = (self.media_type, self.projection.is_some());
-        let kind = FrameKind { media_type, seen_as, is_projected };
+        // After a webhook, watchers share the entries but not the changes.
+        if self.kind.converter.is_some() && version == entry.mod_revision {
+            return self.kept(entry, seen_as);
+        }
+        let kind = FrameKind {
+            version: self.kind.version_id,
+            form: self.form,
+            media_type: self.media_type,
+            seen_as,
+            is_projected: self.projection.is_some(),
+        };
         change.frame(kind, || self.entry(entry, seen_as, version))
     }
 
     /// An object that existed when the watch began.
     pub fn initial(&mut self, entry: &Arc<Entry>) -> Result<Bytes, DamagedObject> {
-        self.entry(entry, ChangeType::Added, entry.mod_revision)
+        self.kept(entry, ChangeType::Added)
     }
 
+    /// An event at the entry's own revision, from the forms that it keeps for lists.
+    fn kept(&mut self, entry: &Entry, seen_as: ChangeType) -> Result<Bytes, DamagedObject> {
+        if let Some(messages) = &self.messages {
+            return match messages.event(&self.kind, entry, seen_as.as_str()) {
+                Ok(frame) => Ok(frame),
+                Err(MessageError::Damaged(damaged)) => Err(damaged),
+                Err(MessageError::Encode(error)) => {
+                    tracing::error!(%error, "an object of a watch cannot be encoded");
+                    Ok(self.error(&not_encodable(error)))
+                }
+            };
+        }
+        if self.form == Form::Objects && self.projection.is_none() {
+            return Ok(frame(
+                self.media_type,
+                seen_as,
+                &self.kind.value(entry)?,
+                entry.mod_revision,
+            ));
+        }
+        self.entry(entry, seen_as, entry.mod_revision)
+    }
+
+    /// An event whose object the entry does not keep: most states are replaced before anybody lists them.
     fn entry(
         &mut self,
-        entry: &Arc<Entry>,
+        entry: &Entry,
         seen_as: ChangeType,
         revision: i64,
     ) -> Result<Bytes, DamagedObject> {
-        let entry = &*self.kind.entry(entry)?;
+        let kind = &*self.kind;
         let mut object = Vec::new();
         match self.form {
             Form::Objects => match self.projection {
                 Some(write) => write(&mut object, entry, &entry.value()?, revision),
-                None => return Ok(frame(self.media_type, seen_as, &entry.value()?, revision)),
+                None => {
+                    return Ok(frame(
+                        self.media_type,
+                        seen_as,
+                        &kind.convert_value(entry)?,
+                        revision,
+                    ));
+                }
             },
-            Form::Metadata { version } => metadata_into(&mut object, entry, version, revision)?,
+            Form::Metadata { version } => {
+                kind.metadata_into(&mut object, entry, version, revision)?
+            }
             Form::Table { version } => {
                 let columns = !std::mem::replace(&mut self.columns_sent, true);
                 let table = self.options.renderer(&self.kind.row, version);
-                table.cached_into(&mut object, entry, revision, columns)?;
+                table.cached_into(&mut object, kind, entry, revision, columns)?;
             }
         }
         Ok(event(self.media_type, seen_as.as_str(), &object))

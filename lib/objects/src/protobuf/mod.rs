@@ -17,7 +17,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-pub use encode::{EncodeError, List, encode, has_form, watch_event};
+pub use encode::{EncodeError, Framing, List, encode, has_form, watch_event};
 pub use envelope::MAGIC;
 pub use envelope::decode;
 pub use error::DecodeError;

@@ -90,6 +90,11 @@ impl Writer {
     }
 }
 
+/// Bytes of a field with a number below 16 whose content has `length` bytes.
+pub(super) fn field_length(length: usize) -> usize {
+    1 + varint_length(length) + length
+}
+
 /// Bytes that a length takes as a varint.
 fn varint_length(length: usize) -> usize {
     (usize::BITS - (length | 1).leading_zeros()).div_ceil(7) as usize

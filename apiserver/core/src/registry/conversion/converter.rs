@@ -1,7 +1,6 @@
 //! Client of a definition's webhook, for one served version.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use apiserver_external::outbound::{self, Webhook};
@@ -18,6 +17,7 @@ use resources::status::Reason;
 use serde_json::Value;
 
 use super::review;
+use crate::cache::forms::VersionId;
 use crate::cache::{Change, Entry};
 use crate::registry::{Registry, unreadable};
 
@@ -28,16 +28,13 @@ const BATCH: usize = 100;
 /// An answer may have this many times the values of its request, and those of one more object.
 const MAX_GROWTH: usize = 4;
 
-/// Converted entries by the address of the cached one, which the weak reference keeps from being reused.
-type Converted = HashMap<usize, (Weak<Entry>, Arc<Entry>)>;
-
 pub struct Converter {
     row: Arc<Resource>,
     custom: CustomKind,
     /// `spec.conversion.webhook`
     config: Value,
     client: OnceLock<Result<Webhook, outbound::Error>>,
-    converted: Mutex<Converted>,
+    version: VersionId,
 }
 
 impl Converter {
@@ -45,8 +42,8 @@ impl Converter {
     pub fn of(row: &Arc<Resource>) -> Option<Self> {
         let custom = row.custom.clone()?;
         let config = custom.definition.webhook.clone()?;
-        let (client, converted) = Default::default();
-        Some(Self { row: row.clone(), custom, config, client, converted })
+        let version = VersionId::from_row(row);
+        Some(Self { row: row.clone(), custom, config, client: OnceLock::new(), version })
     }
 
     /// An object in another version of the resource.
@@ -94,7 +91,7 @@ impl Converter {
         let head = format!("{{\"apiVersion\":\"{api_version}\"");
         let mut missing = Vec::new();
         for entry in entries {
-            if !self.recall(entry) && !entry.value()?.starts_with(head.as_bytes()) {
+            if !self.recall(entry) && !entry.head()?.starts_with(head.as_bytes()) {
                 missing.push(entry);
             }
         }
@@ -133,30 +130,17 @@ impl Converter {
         Ok(changes.into_iter().map(Arc::new).collect())
     }
 
-    fn converted(&self) -> MutexGuard<'_, Converted> {
-        self.converted.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Replaces an entry that was converted before; false if it was not.
     fn recall(&self, entry: &mut Arc<Entry>) -> bool {
-        let converted = self.converted();
-        let Some((_, known)) = converted.get(&Arc::as_ptr(entry).addr()) else { return false };
-        *entry = known.clone();
+        let Some(known) = entry.derived.converted(self.version) else { return false };
+        *entry = known;
         true
     }
 
     fn replace(&self, entry: &mut Arc<Entry>, value: Bytes) -> Result<(), Status> {
         let new = Entry::read(&self.row, &value, entry.mod_revision);
-        let new = Arc::new(new.map_err(|error| unreadable(&self.row, error))?);
-        let mut converted = self.converted();
-        if converted.len() == converted.capacity() {
-            converted.retain(|_, (original, _)| original.strong_count() > 0);
-            // Room for as many again, so that sweeps take constant time per entry.
-            let live = converted.len();
-            converted.reserve(live);
-        }
-        converted.insert(Arc::as_ptr(entry).addr(), (Arc::downgrade(entry), new.clone()));
-        *entry = new;
+        let new = new.map_err(|error| unreadable(&self.row, error))?;
+        *entry = entry.derived.keep_converted(self.version, new);
         Ok(())
     }
 

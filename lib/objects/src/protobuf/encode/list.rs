@@ -6,8 +6,7 @@
 use super::EncodeError;
 use super::message::Encoder;
 use super::object::{END, begin, schema_of};
-use crate::protobuf::writer::Writer;
-use crate::schema::Schema;
+use crate::protobuf::writer::{Writer, field_length};
 
 /// Number of the items in every list.
 const ITEMS: u32 = 2;
@@ -17,7 +16,6 @@ pub struct List {
     kind: String,
     /// The list's metadata as a field.
     metadata: Vec<u8>,
-    item: &'static Schema,
 }
 
 impl List {
@@ -26,17 +24,13 @@ impl List {
 
     /// `metadata` is a JSON object.
     pub fn new(api_version: &str, kind: &str, metadata: &str) -> Result<Self, EncodeError> {
-        let no_form =
-            || EncodeError::NoForm { api_version: api_version.to_owned(), kind: kind.to_owned() };
         let schema = schema_of(api_version, kind)?;
-        let item = schema.field("items").and_then(|items| items.kind.schema());
         let mut encoder = Encoder::new(Writer::default());
         encoder.members(schema, format!("{{\"metadata\":{metadata}}}").as_bytes())?;
         Ok(List {
             api_version: api_version.to_owned(),
             kind: kind.to_owned(),
             metadata: encoder.out.into_bytes(),
-            item: item.ok_or_else(no_form)?,
         })
     }
 
@@ -49,13 +43,15 @@ impl List {
         out.into_bytes()
     }
 
-    /// Appends one item, of which `json` is the object.
-    pub fn item_into(&self, out: &mut Vec<u8>, json: &[u8]) -> Result<(), EncodeError> {
-        let mut encoder = Encoder::new(Writer::from(std::mem::take(out)));
-        let item = encoder.out.open(ITEMS);
-        encoder.members(self.item, json)?;
-        encoder.out.close(item);
-        *out = encoder.out.into_bytes();
-        Ok(())
+    /// Bytes of an item whose message has `length` bytes.
+    pub fn item_length(length: usize) -> usize {
+        field_length(length)
+    }
+
+    /// Appends what precedes an item's message of `length` bytes.
+    pub fn begin_item(out: &mut Vec<u8>, length: usize) {
+        let mut writer = Writer::from(std::mem::take(out));
+        writer.length(ITEMS, length);
+        *out = writer.into_bytes();
     }
 }

@@ -1,5 +1,6 @@
 //! Encoder of a JSON object into a protobuf message, by its definition in the schema table.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
@@ -24,9 +25,14 @@ impl Encoder {
 
     /// Writes the fields of a JSON object.
     pub(super) fn members(&mut self, schema: &Schema, json: &[u8]) -> Result<(), EncodeError> {
-        let mut json = serde_json::Deserializer::from_slice(json);
-        let written = Members { schema, encoder: &mut *self }.deserialize(&mut json);
-        written.and_then(|()| json.end()).map_err(|problem| {
+        // One check of the whole text costs less than one of each string.
+        let text = std::str::from_utf8(json).map_err(serde_json::Error::custom);
+        let written = text.and_then(|text| {
+            let mut json = serde_json::Deserializer::from_str(text);
+            Members { schema, encoder: &mut *self }.deserialize(&mut json)?;
+            json.end()
+        });
+        written.map_err(|problem| {
             let place = std::mem::take(&mut self.place);
             let place = if place.is_empty() { "object".to_owned() } else { place };
             EncodeError::Value { place, problem }
@@ -111,6 +117,11 @@ impl<'a> Visitor<'_> for Name<'a> {
         Ok(self.0.field(name))
     }
 }
+
+/// The key of a map, which is copied only if it has escapes.
+#[derive(serde::Deserialize)]
+#[serde(transparent)]
+struct MapKey<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// Writes a value into a field of the current message.
 pub(super) struct Slot<'a> {
@@ -223,7 +234,7 @@ impl<'de> Visitor<'de> for Slot<'_> {
             _ => return self.outcome(false, "an object"),
         };
         let Slot { number, encoder, .. } = self;
-        while let Some(key) = members.next_key::<String>()? {
+        while let Some(MapKey(key)) = members.next_key::<MapKey<'de>>()? {
             let entry = encoder.out.open(number);
             encoder.out.bytes(1, key.as_bytes());
             // A list within a map is a message of its own, with the elements in field 1.

@@ -7,6 +7,7 @@
 
 mod error;
 mod event;
+mod framing;
 mod json_schema;
 mod list;
 mod message;
@@ -18,5 +19,6 @@ mod tests;
 
 pub use error::EncodeError;
 pub use event::watch_event;
+pub use framing::Framing;
 pub use list::List;
 pub use object::{encode, has_form};

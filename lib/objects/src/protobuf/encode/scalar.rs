@@ -55,10 +55,7 @@ pub(super) fn float(out: &mut Writer, number: u32, kind: &Type, value: f64) -> b
 pub(super) fn text(out: &mut Writer, number: u32, kind: &Type, text: &str) -> bool {
     match kind {
         Type::String => out.bytes(number, text.as_bytes()),
-        Type::Bytes => {
-            let Ok(bytes) = BASE64.decode(text) else { return false };
-            out.bytes(number, &bytes);
-        }
+        Type::Bytes => return decoded(out, number, text),
         Type::Quantity => wrapped(out, number, text.as_bytes()),
         Type::IntOrString => {
             let message = out.open(number);
@@ -82,6 +79,21 @@ pub(super) fn text(out: &mut Writer, number: u32, kind: &Type, text: &str) -> bo
         _ => return false,
     }
     true
+}
+
+/// Decodes base64 straight into the field, since a Secret is little else.
+fn decoded(out: &mut Writer, number: u32, text: &str) -> bool {
+    let bytes = std::mem::take(out).into_bytes();
+    let start = bytes.len();
+    let mut field = Writer::from(bytes);
+    field.length(number, text.trim_end_matches('=').len() * 3 / 4);
+    let mut bytes = field.into_bytes();
+    let is_valid = BASE64.decode_vec(text, &mut bytes).is_ok();
+    if !is_valid {
+        bytes.truncate(start);
+    }
+    *out = bytes.into();
+    is_valid
 }
 
 /// The zero value of an element: an element that is left out would be missing from the list.

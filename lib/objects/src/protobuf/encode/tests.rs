@@ -125,8 +125,11 @@ fn a_list_in_parts_is_the_list() {
     let list = List::new("v1", "SecretList", r#"{"resourceVersion":"7","remainingItemCount":2}"#)
         .expect("a list");
     let mut written = Vec::new();
+    let framing = super::Framing::new("v1", "Secret").expect("a kind");
     for item in &items {
-        list.item_into(&mut written, item.to_string().as_bytes()).expect("an item");
+        let message = framing.message(item.to_string().as_bytes()).expect("an item");
+        List::begin_item(&mut written, message.len());
+        written.extend(message);
     }
     let parts = [&list.begin(written.len())[..], &written, List::END].concat();
     let whole = json!({
@@ -136,7 +139,7 @@ fn a_list_in_parts_is_the_list() {
     });
     assert_eq!(decode(&parts), Ok(whole.clone()));
     assert_eq!(decode(&encoded(&whole)), Ok(whole));
-    assert!(List::new("v1", "Secret", "{}").is_err() && List::new("v1", "XList", "{}").is_err());
+    assert!(super::Framing::new("v1", "X").is_err() && List::new("v1", "XList", "{}").is_err());
 }
 
 #[test]

@@ -1,0 +1,24 @@
+//! The forms that are derived from stored objects, each made once for all readers
+//! ([adr/0122](../../../../../docs/adr/0122-an-object-is-converted-once.md)).
+//!
+//! ```text
+//!  entry ── Derived ── Record ──► Segment ──► memory, within the share `encodings`
+//!           by FormKey            sealed      └─ the oldest move to the scratch file
+//! ```
+//!
+//! Nothing here is the only copy of anything. A form that finds no room, or fails its check, is made again.
+//!
+//! Locks: an entry's comes first, then the store's, then a segment's, then the file's. None is held while the file is
+//! read or written, because the reflector drops records.
+
+mod derived;
+mod scratch;
+mod seal;
+mod segment;
+mod store;
+#[cfg(test)]
+mod store_test;
+
+pub use derived::{Derived, FormKey, Shape, VersionId};
+pub(super) use segment::{Record, Retention};
+pub use store::FormStore;
