@@ -1,5 +1,7 @@
 //! Position of the fault in malformed base64, as Go counts it.
 
+const BLOCK: usize = 256;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alphabet {
     /// `+` and `/`, with padding.
@@ -11,7 +13,15 @@ pub enum Alphabet {
 impl Alphabet {
     fn has(self, byte: u8) -> bool {
         let extra = if self == Self::Standard { b"+/" } else { b"-_" };
-        byte.is_ascii_alphanumeric() || extra.contains(&byte)
+        let is_letter = (byte | 0x20).wrapping_sub(b'a') < 26;
+        is_letter | (byte.wrapping_sub(b'0') < 10) | (byte == extra[0]) | (byte == extra[1])
+    }
+
+    /// The length of the leading blocks that have only letters. Within a block nothing branches, so the processor
+    /// checks many bytes at a time.
+    fn plain_prefix(self, text: &[u8]) -> usize {
+        let is_plain = |block: &&[u8]| block.iter().fold(true, |all, byte| all & self.has(*byte));
+        text.chunks(BLOCK).take_while(is_plain).map(<[u8]>::len).sum()
     }
 }
 
@@ -24,8 +34,9 @@ pub fn base64_fault(text: &str, alphabet: Alphabet) -> Option<String> {
 
 fn fault_position(text: &[u8], alphabet: Alphabet) -> Option<usize> {
     let is_break = |byte: u8| matches!(byte, b'\r' | b'\n');
-    let mut letters = 0;
-    let mut bytes = text.iter().copied().enumerate().filter(|(_, byte)| !is_break(*byte));
+    let mut letters = alphabet.plain_prefix(text);
+    let mut bytes =
+        (letters..).zip(text[letters..].iter().copied()).filter(|(_, byte)| !is_break(*byte));
     let is_padded = alphabet == Alphabet::Standard;
     let padding = loop {
         match bytes.next() {
@@ -53,6 +64,17 @@ fn fault_position(text: &[u8], alphabet: Alphabet) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_byte_is_judged_in_a_long_text() {
+        for byte in (0..=u8::MAX).filter(|byte| !b"\r\n=".contains(byte)) {
+            let mut text = [b'A'; 3 * BLOCK];
+            text[BLOCK + 7] = byte;
+            let is_letter = byte.is_ascii_alphanumeric() || b"+/".contains(&byte);
+            let expected = (!is_letter).then_some(BLOCK + 7);
+            assert_eq!(fault_position(&text, Alphabet::Standard), expected, "{byte}");
+        }
+    }
 
     #[test]
     fn faults_are_counted_as_go_does() {

@@ -149,12 +149,19 @@ fn normalise(kind: &Type, value: &mut Value, budget: &Budget) {
             }
         }
         // Go's decoder ignores line breaks within base64.
-        (Type::Bytes, Value::String(text)) => text.retain(|letter| !matches!(letter, '\r' | '\n')),
+        (Type::Bytes, Value::String(text)) if has_line_break(text) => {
+            text.retain(|letter| !matches!(letter, '\r' | '\n'))
+        }
         (Type::SchemaOrArray | Type::SchemaOrBool | Type::SchemaOrStrings, value) => {
             normalise_json_schemas(value, budget);
         }
         _ => {}
     }
+}
+
+/// Without an early exit the loop takes many bytes at a time, unlike the removal.
+fn has_line_break(text: &str) -> bool {
+    text.bytes().fold(false, |found, byte| found | (byte == b'\r') | (byte == b'\n'))
 }
 
 /// A null element of a list or map is the zero value.
