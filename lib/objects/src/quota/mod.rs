@@ -10,4 +10,4 @@ mod usage;
 
 pub use charge::{Refusal, charge, is_charged_update};
 pub use scope::in_scope;
-pub use usage::{Amounts, amounts, counted_resource, depends_on_spec, usage};
+pub use usage::{Amounts, amounts, counted_resource, depends_on_spec, last_counted_second, usage};

@@ -89,12 +89,15 @@ fn add(total: &mut Amounts, name: String, amount: Quantity) {
     *sum = *sum + amount;
 }
 
-/// A deleted pod on a lost node must not block its replacement for ever.
 fn has_ended(pod: &Value, now: Timestamp) -> bool {
-    let grace = number(pod, "metadata.deletionGracePeriodSeconds");
-    let deleted = text(pod, "metadata.deletionTimestamp").parse::<Timestamp>();
     matches!(text(pod, "status.phase"), "Succeeded" | "Failed")
-        || deleted.is_ok_and(|at| now.as_second() > at.as_second().saturating_add(grace))
+        || last_counted_second(pod).is_some_and(|last| now.as_second() > last)
+}
+
+/// The Unix time until which a deleted pod uses resources: on a lost node it must not block its replacement for ever.
+pub fn last_counted_second(pod: &Value) -> Option<i64> {
+    let deleted = at(pod, "metadata.deletionTimestamp")?.as_str()?.parse::<Timestamp>().ok()?;
+    Some(deleted.as_second().saturating_add(number(pod, "metadata.deletionGracePeriodSeconds")))
 }
 
 fn of_pod(pod: &Value, used: &mut Amounts) {
