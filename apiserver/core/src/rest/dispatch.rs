@@ -8,7 +8,7 @@ use resources::Status;
 use resources::resource::Verb;
 use resources::status::Reason;
 
-use super::{handlers, list, network_view, watch, write};
+use super::{handlers, inventory, list, network_view, watch, write};
 use crate::auxiliary::HISTORY_GROUP;
 use crate::call::Call;
 use crate::negotiation::{MediaType, encode_as};
@@ -24,6 +24,9 @@ const MAX_RESTARTS: usize = 3;
 pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
     if call.path.group == network_view::GROUP {
         return Box::pin(network_view::serve(call)).await;
+    }
+    if call.path.group == inventory::GROUP {
+        return Box::pin(inventory::serve(call)).await;
     }
     if call.path.group == HISTORY_GROUP {
         return call.state.auxiliary.history(call, warnings).await;

@@ -3,6 +3,7 @@
 mod continue_token;
 mod dispatch;
 mod handlers;
+mod inventory;
 mod list;
 mod list_options;
 mod list_response;
