@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use store_contract::{
-    DeleteRangeRequest, DeleteRangeResponse, Error, Header, KeyValue, LeaseGranted, LeaseStatus,
-    Member, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, Status,
-    Store, Txn, TxnResponse, WATCH_CHANNEL_CAPACITY, WatchItem, WatchRequest, Watcher,
+    CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Error, Header, KeyValue, LeaseGranted,
+    LeaseStatus, Member, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp,
+    ResponseOp, Status, Store, Txn, TxnResponse, WATCH_CHANNEL_CAPACITY, WatchItem, WatchRequest,
+    Watcher,
 };
 use tokio::sync::mpsc;
 
@@ -38,6 +39,12 @@ impl Encrypted {
     }
 
     async fn seal_txn(&self, txn: &mut Txn) -> Result<(), Error> {
+        for compare in &mut txn.compare {
+            // The store logs comparisons too. One with an encrypted value never holds, since nonces differ.
+            if let CompareTarget::Value(value) = &mut compare.target {
+                self.encryption.seal(&compare.range.key, value).await?;
+            }
+        }
         for op in txn.success.iter_mut().chain(&mut txn.failure) {
             match op {
                 RequestOp::Put(put) => self.encryption.seal(&put.key, &mut put.value).await?,

@@ -10,12 +10,13 @@ use serde_json::Value;
 
 use super::core::Registry;
 use super::deletion::{DeleteOptions, DeletePlan, plan};
+use super::lines::Place;
 use super::metadata::{is_deleting, mark_deleting, metadata_mut};
 use super::plugins::{Operation, Write};
 use super::recording::Transition;
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed};
-use super::write::MAX_ATTEMPTS;
+use super::write::MAX_CONFLICTS;
 use crate::cache::{Entry, read_value};
 use crate::journal;
 
@@ -47,10 +48,11 @@ impl Registry {
                 warnings.extend(scope.kind.row.strategy.orphaning_warning().map(str::to_owned));
             }
             let key = scope.key();
+            let mut place = self.join_line(scope, &key).await;
             let mut current = self.storage.get(&key).await?;
             // A full store may refuse a mark, but never a removal.
             let mut is_store_full = false;
-            for _ in 0..MAX_ATTEMPTS {
+            for _ in 0..MAX_CONFLICTS {
                 let Some(kv) = current.take() else { return Err(scope.not_found()) };
                 let stored = read_value(&kv)?;
                 let (old, managed) = self.decode(scope.kind, &stored).await?;
@@ -148,12 +150,14 @@ impl Registry {
                 match committed {
                     Committed::At(marked) if gone && !removes => {
                         return self
-                            .remove_marked(scope, &old, (value.clone(), marked))
+                            .remove_marked(scope, &old, (value.clone(), marked), place)
                             .await
                             .map(answer);
                     }
                     Committed::At(revision) => return Ok(answer(revision)),
-                    Committed::Moved(newer) => current = newer,
+                    Committed::Moved(newer) => {
+                        current = self.after_conflict(&mut place, &key, newer).await?
+                    }
                     Committed::Taken(_) => {
                         return Err(Status::internal(
                             "a delete claims nothing, yet a claim was taken",
@@ -204,13 +208,18 @@ impl Registry {
         scope: &Scope<'_>,
         object: &Value,
         (mut stored, marked): (Bytes, i64),
+        mut place: Option<Place<'_>>,
     ) -> Result<i64, Status> {
         if !self.head_start.is_zero() {
+            // The head start is for other writers.
+            if let Some(place) = &mut place {
+                place.pass_turn();
+            }
             tokio::time::sleep(self.head_start).await;
         }
         let (mut expected, mut last) = (marked, object.clone());
         mark_deleting(&mut last, self.sources.now(), 0);
-        for _ in 0..MAX_ATTEMPTS {
+        for _ in 0..MAX_CONFLICTS {
             let releases = self.allocate(scope, &[], Some(object), None)?.releases;
             let (key, action) = (scope.key(), Action::Delete);
             let old = Some((&stored, &last));

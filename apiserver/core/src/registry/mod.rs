@@ -13,6 +13,8 @@
 //! deletion. The loops in `write` and `delete` run them again after a conflict. No kind is known by
 //! name here: rows have what is data, `kinds` has the hooks.
 //!
+//! The writers of one key take turns (`lines`), so that conflicts are rare.
+//!
 //! Reads of one object go to the store, reads of many to the cache.
 
 mod apply;
@@ -28,8 +30,10 @@ mod endpoints;
 mod escalation;
 mod event_lease;
 mod evict;
+mod forecast;
 mod generate_name;
 mod kind;
+mod lines;
 mod lister;
 mod metadata;
 mod options;

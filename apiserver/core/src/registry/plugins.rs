@@ -9,8 +9,8 @@ use resources::Status;
 use serde_json::Value;
 
 use super::core::Registry;
+use super::forecast::Forecasts;
 use super::lister::Cached;
-use super::quota::QuotaLocks;
 use super::scope::Scope;
 use super::{DeleteOptions, Kind, Served};
 pub use crate::admission::Operation;
@@ -78,7 +78,7 @@ pub struct Admission {
     dynamic: Box<dyn DynamicAdmission>,
     /// The kind ResourceQuota, unless its plug-in is disabled.
     pub(super) quotas: Option<Arc<Kind>>,
-    pub(super) quota_locks: QuotaLocks,
+    pub(super) forecasts: Forecasts,
 }
 
 impl Admission {
@@ -87,7 +87,7 @@ impl Admission {
         Self {
             dynamic,
             quotas: quotas.filter(|_| plugins.has("ResourceQuota")).cloned(),
-            quota_locks: QuotaLocks::default(),
+            forecasts: Forecasts::default(),
             plugins,
         }
     }

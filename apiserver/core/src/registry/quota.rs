@@ -1,34 +1,44 @@
 //! ResourceQuota admission: an object and the usage that it adds are one transaction
 //! ([adr/0024](../../../../docs/adr/0024-quota-is-charged-in-the-transaction.md)).
 
-use std::hash::{BuildHasher, RandomState};
+use std::pin::pin;
+use std::task::Poll;
 
+use bytes::Bytes;
 use objects::fields::text;
 use objects::quota::{Refusal, charge, is_charged_update};
 use resources::Status;
 use resources::status::{Target, Trigger};
 use serde_json::Value;
-use tokio::sync::Mutex;
+use store_contract::CompareTarget;
 
 use super::core::Registry;
+use super::forecast::Forecast;
+use super::lines::Place;
 use super::scope::Scope;
 use super::storage::{Commit, Committed, Companion, refused};
-use super::write::MAX_ATTEMPTS;
+use super::write::MAX_CONFLICTS;
 
-/// Charged writes that can be in progress at once, each in another namespace.
-const LOCKS: usize = 32;
-
-/// Queues of the writers to a namespace's quotas. They only save conflicts: the transaction decides.
-#[derive(Default)]
-pub(super) struct QuotaLocks {
-    hasher: RandomState,
-    locks: [Mutex<()>; LOCKS],
+/// The line of all writers of a namespace's quotas, since one write may charge several. No object has this key.
+pub(super) fn quota_line(namespace: &str) -> Bytes {
+    format!("quotas of {namespace}").into()
 }
 
 impl Registry {
     /// The quotas that a write raises, as they would be after it.
     pub(super) fn charges(
         &self,
+        scope: &Scope<'_>,
+        object: &Value,
+        old: Option<&Value>,
+    ) -> Result<Vec<Companion>, Status> {
+        self.charges_after(&Forecast::new(), scope, object, old)
+    }
+
+    /// The same on top of the charges in flight.
+    fn charges_after(
+        &self,
+        forecast: &Forecast,
         scope: &Scope<'_>,
         object: &Value,
         old: Option<&Value>,
@@ -47,49 +57,92 @@ impl Registry {
             return Ok(charged);
         }
         let target = scope.kind.target(text(object, "metadata.name"));
+        let raise = |before: &Bytes| -> Result<Option<Bytes>, Status> {
+            let (mut quota, managed) = quotas.decode_owned(before)?;
+            let raised = charge(&quota, &resource, object, old, self.sources.now())
+                .map_err(|refusal| forbidden(target, &refusal))?;
+            if raised.is_empty() {
+                return Ok(None);
+            }
+            for (limit, used) in raised {
+                quota["status"]["used"][limit] = used.to_string().into();
+            }
+            Ok(Some(quotas.encode(&quota, &managed)))
+        };
         for entry in quotas.cached_in(scope.namespace) {
             let key = quotas.key(scope.namespace, entry.name());
             // The create of a quota that exists fails anyway, and a transaction writes a key once.
             if key == scope.kind.key(scope.namespace, target.name) {
                 continue;
             }
-            let (mut quota, managed) = quotas.decode_owned(&entry.value()?)?;
-            let raised = charge(&quota, &resource, object, old, self.sources.now())
-                .map_err(|refusal| forbidden(target, &refusal))?;
-            if raised.is_empty() {
-                continue;
+            // A forecast may never come true, so only a stored quota can refuse a write or let it pass for free.
+            if let Some(before) = forecast.get(&key)
+                && let Ok(Some(value)) = raise(before)
+            {
+                let expected = CompareTarget::Value(before.clone());
+                charged.push(Companion { key, expected, value });
+            } else if let Some(value) = raise(&entry.value()?)? {
+                let expected = CompareTarget::ModRevision(entry.mod_revision);
+                charged.push(Companion { key, expected, value });
             }
-            for (limit, used) in raised {
-                quota["status"]["used"][limit] = used.to_string().into();
-            }
-            let value = quotas.encode(&quota, &managed);
-            charged.push(Companion { key, expected: entry.mod_revision, value });
         }
         Ok(charged)
     }
 
-    /// Commits a write with its charges.
+    /// Commits a write with its charges, which were `estimate` before it joined the line.
+    ///
+    /// The first attempt does not wait for the charges in flight, so that all share a flush. Later attempts build on
+    /// stored quotas, and keep the turn until they succeed.
     pub(super) async fn commit_charged(
         &self,
         scope: &Scope<'_>,
         commit: Commit,
         object: &Value,
         old: Option<&Value>,
+        estimate: &[Companion],
     ) -> Result<Committed, Status> {
-        let QuotaLocks { hasher, locks } = &self.admission.quota_locks;
-        let _turn = locks[hasher.hash_one(scope.namespace) as usize % LOCKS].lock().await;
-        for _ in 0..MAX_ATTEMPTS {
+        let mut place = self.storage.lines.join(quota_line(scope.namespace)).await;
+        // In this order, a charge that has just ended is in the forecast or in the cache.
+        let forecast = self.admission.forecasts.get(estimate);
+        self.catch_up().await?;
+        let quotas = self.charges_after(&forecast, scope, object, old)?;
+        let mut outcome = self.commit_pipelined(&mut place, commit.clone(), quotas).await?;
+        let mut conflicts = 0;
+        while is_quota_conflict(&outcome, &commit) {
+            conflicts += 1;
+            if conflicts == MAX_CONFLICTS {
+                return Err(self.too_contended(scope));
+            }
+            place.wait().await;
             self.catch_up().await?;
             let quotas = self.charges(scope, object, old)?;
-            match self.storage.commit_with(commit.clone(), quotas).await.map_err(refused)? {
-                // The object is as expected, so it is a quota that has changed.
-                Committed::Moved(kv)
-                    if kv.as_ref().map_or(0, |kv| kv.mod_revision) == commit.expected => {}
-                outcome => return Ok(outcome),
-            }
+            outcome = self.storage.commit_with(commit.clone(), quotas).await.map_err(refused)?;
         }
-        Err(self.too_contended(scope))
+        Ok(outcome)
     }
+
+    /// Commits, and passes the turn on as soon as the transaction is on its way.
+    async fn commit_pipelined(
+        &self,
+        place: &mut Place<'_>,
+        commit: Commit,
+        quotas: Vec<Companion>,
+    ) -> Result<Committed, Status> {
+        let _in_flight = self.admission.forecasts.publish(&quotas);
+        let mut sending = pin!(self.storage.commit_with(commit, quotas));
+        // The first poll queues the transaction in the store. A successor that still overtakes it fails its comparison.
+        if let Poll::Ready(outcome) = futures::poll!(&mut sending) {
+            return outcome.map_err(refused);
+        }
+        place.pass_turn();
+        sending.await.map_err(refused)
+    }
+}
+
+/// True if a transaction has failed although its object was as expected.
+fn is_quota_conflict(outcome: &Committed, commit: &Commit) -> bool {
+    let Committed::Moved(found) = outcome else { return false };
+    found.as_ref().map_or(0, |kv| kv.mod_revision) == commit.expected
 }
 
 fn forbidden(target: Target<'_>, refusal: &Refusal) -> Status {

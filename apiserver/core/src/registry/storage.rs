@@ -11,6 +11,7 @@ use store_contract::{
 };
 use tokio::sync::Notify;
 
+use super::lines::Lines;
 use crate::intercept::{self, Write};
 use crate::journal::{Form, Journal, Record};
 
@@ -46,8 +47,8 @@ pub struct Commit {
 #[derive(Clone)]
 pub struct Companion {
     pub key: Bytes,
-    /// The mod_revision that the change is based on.
-    pub expected: i64,
+    /// The mod_revision or the value that the change is based on.
+    pub expected: CompareTarget,
     pub value: Bytes,
 }
 
@@ -68,11 +69,12 @@ pub struct Storage {
     pub full: Arc<Notify>,
     /// Set if this server records changes.
     pub journal: Option<Arc<Journal>>,
+    pub(super) lines: Arc<Lines>,
 }
 
 impl Storage {
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Self { store, full: Arc::default(), journal: None }
+        Self { store, full: Arc::default(), journal: None, lines: Arc::default() }
     }
 
     /// Reads one key (linearizable).
@@ -234,7 +236,7 @@ fn transaction(commit: Commit, companions: Vec<Companion>) -> Txn {
         txn.success.push(RequestOp::Put(PutRequest { key, value, ..PutRequest::default() }));
     }
     for Companion { key, expected, value } in companions {
-        txn.compare.push(equals(key.clone(), CompareTarget::ModRevision(expected)));
+        txn.compare.push(equals(key.clone(), expected));
         txn.success.push(RequestOp::Put(PutRequest { key, value, ..PutRequest::default() }));
     }
     txn.success.extend(commit.releases.into_iter().map(delete));

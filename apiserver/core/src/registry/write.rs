@@ -17,10 +17,12 @@ use store_contract::KeyValue;
 use super::bounds::{check_length, check_size};
 use super::core::Registry;
 use super::generate_name::ATTEMPTS;
+use super::lines::Place;
 use super::metadata::metadata_mut;
 use super::prepare::{
     Edited, Endpoint, Prepared, Stored, check_uid, check_version, match_url, name_prefix,
 };
+use super::quota::quota_line;
 use super::recording::Transition;
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed, refused};
@@ -28,8 +30,11 @@ use crate::cache::read_value;
 use crate::journal;
 use crate::kinds::{Allocation, Pool};
 
-/// Conflicts after which a write gives up. Each conflict means that another writer succeeded, so
-/// this many in a row is a contended object whose writers should back off.
+/// Conflicts after which a write gives up. Each means that another writer has succeeded. A request's time usually ends
+/// first, but the server's own writes have no time limit.
+pub const MAX_CONFLICTS: usize = 10_000;
+
+/// Attempts of a step that does not compete for one key, such as the choice of a free address.
 pub const MAX_ATTEMPTS: usize = 64;
 
 /// Computes the new object from the stored one (which has its resourceVersion). Called again after
@@ -205,9 +210,10 @@ impl Registry {
         edit: &mut Edit<'_>,
     ) -> Result<Written, Status> {
         let key = scope.key();
+        let mut place = self.join_line(scope, &key).await;
         let mut current = self.storage.get(&key).await?;
         let mut taken = Vec::new();
-        for _ in 0..MAX_ATTEMPTS {
+        for _ in 0..MAX_CONFLICTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let mut notes = Vec::new();
             let value = read_value(&kv)?;
@@ -229,7 +235,9 @@ impl Registry {
                     warnings.append(&mut notes);
                     return Ok(written);
                 }
-                Outcome::Moved(newer) => current = newer,
+                Outcome::Moved(newer) => {
+                    current = self.after_conflict(&mut place, &key, newer).await?
+                }
                 Outcome::Taken(claims) => {
                     taken.extend(claims);
                     current = Some(kv);
@@ -237,6 +245,29 @@ impl Registry {
             }
         }
         Err(self.too_contended(scope))
+    }
+
+    /// Waits for the earlier writers of the scope's object. A dry run causes no conflict, and takes no place.
+    pub(super) async fn join_line(&self, scope: &Scope<'_>, key: &Bytes) -> Option<Place<'_>> {
+        if scope.options.dry_run {
+            return None;
+        }
+        let is_quota = scope.kind.is("", "resourcequotas");
+        let line = if is_quota { quota_line(scope.namespace) } else { key.clone() };
+        Some(self.storage.lines.join(line).await)
+    }
+
+    /// Waits for the next attempt, and returns the state to base it on. `newer` is that of the conflict.
+    pub(super) async fn after_conflict(
+        &self,
+        place: &mut Option<Place<'_>>,
+        key: &Bytes,
+        newer: Option<KeyValue>,
+    ) -> Result<Option<KeyValue>, Status> {
+        let Some(place) = place else { return Ok(newer) };
+        let had_turn = place.has_turn();
+        place.wait().await;
+        if had_turn { Ok(newer) } else { self.storage.get(key).await }
     }
 
     async fn store_update(
@@ -336,11 +367,12 @@ impl Registry {
             }
             Action::Delete => None,
         };
-        let outcome = if self.charges(scope, &object, old.as_ref())?.is_empty() {
+        let charges = self.charges(scope, &object, old.as_ref())?;
+        let outcome = if charges.is_empty() {
             drop((object, old));
             self.commit(scope, commit).await?
         } else {
-            self.commit_charged(scope, commit, &object, old.as_ref()).boxed().await?
+            self.commit_charged(scope, commit, &object, old.as_ref(), &charges).boxed().await?
         };
         if let (Some(pending), Committed::At(_)) = (pending, &outcome) {
             pending.committed();
@@ -418,8 +450,11 @@ impl Registry {
         scope.kind.hooks.allocate(&pool, old, new)
     }
 
+    /// A refusal after which client-go repeats the request by itself.
     pub(super) fn too_contended(&self, scope: &Scope<'_>) -> Status {
-        Status::server_timeout(scope.target(), "update", 1)
+        let plural = &scope.kind.row.plural;
+        let message = format!("Too many conflicting writes of {plural}, please try again later.");
+        Status::too_many_requests(message, 1)
     }
 }
 

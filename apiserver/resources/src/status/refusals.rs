@@ -219,17 +219,6 @@ impl Status {
         .with_details(Details::default())
     }
 
-    /// 500 or 503 from the storage: the write may or may not have happened.
-    pub fn server_timeout(target: Target<'_>, verb: &str, retry_after: u32) -> Self {
-        let message = format!(
-            "The {verb} operation against {} could not be completed at this time, please try again.",
-            target.resource.qualified()
-        );
-        Self::new(500, Reason::ServerTimeout, message)
-            .with_details(target.details())
-            .retry_after(retry_after)
-    }
-
     pub fn too_many_requests(message: impl Into<String>, retry_after: u32) -> Self {
         Self::new(429, Reason::TooManyRequests, message).retry_after(retry_after)
     }
