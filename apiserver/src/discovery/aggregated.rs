@@ -7,40 +7,38 @@ use serde_json::{Map, Value, json};
 use super::Versions;
 use super::legacy::verb_names;
 
-/// The list of groups. `groups` are names with their versions in order of preference, each with its
-/// resources; the core group's name is empty.
-pub(super) fn groups(groups: &[(&str, Versions<'_>)]) -> Vec<Value> {
-    groups
-        .iter()
-        .map(|(name, versions)| {
-            let mut metadata = Map::new();
-            if !name.is_empty() {
-                metadata.insert("name".into(), (*name).into());
-            }
-            let versions: Vec<Value> = versions
-                .iter()
-                .map(|(version, resources)| version_discovery(version, resources))
-                .collect();
-            json!({"metadata": metadata, "versions": versions})
-        })
-        .collect()
+/// One group with the names of its versions, in order of preference. The core group's name is empty.
+pub(super) fn outline(name: &str, versions: &Versions<'_>) -> Value {
+    let mut metadata = Map::new();
+    if !name.is_empty() {
+        metadata.insert("name".into(), name.into());
+    }
+    let versions: Value = versions.iter().map(|(version, _)| json!({"version": version})).collect();
+    json!({"metadata": metadata, "versions": versions})
 }
 
-pub(super) fn group_discovery_list(version: &str, items: &[Value]) -> Value {
-    json!({
+/// The same with the resources of each version.
+pub(super) fn group(name: &str, versions: &Versions<'_>) -> Value {
+    let mut group = outline(name, versions);
+    for (at, (_, resources)) in versions.iter().enumerate() {
+        let mut sorted = resources.clone();
+        sorted.order_by(|a, b| a.plural.cmp(&b.plural));
+        let version = &mut group["versions"][at];
+        version["resources"] = sorted.into_iter().map(resource_discovery).collect();
+        version["freshness"] = "Current".into();
+    }
+    group
+}
+
+pub(super) fn group_discovery_list(version: &str, items: Vec<Value>) -> Value {
+    let mut list = json!({
         "kind": "APIGroupDiscoveryList",
         "apiVersion": format!("apidiscovery.k8s.io/{version}"),
         "metadata": {},
-        "items": items,
-    })
-}
-
-fn version_discovery(version: &str, resources: &[&Resource]) -> Value {
-    let mut sorted = resources.to_vec();
-    sorted.order_by(|a, b| a.plural.cmp(&b.plural));
-    let resources: Vec<Value> =
-        sorted.iter().map(|resource| resource_discovery(resource)).collect();
-    json!({"version": version, "resources": resources, "freshness": "Current"})
+    });
+    // `json!` would copy them.
+    list["items"] = items.into();
+    list
 }
 
 fn resource_discovery(resource: &Resource) -> Value {

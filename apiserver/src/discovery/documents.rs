@@ -1,11 +1,10 @@
-//! Prebuilt discovery documents, and their selection by path and Accept header.
+//! Discovery documents, and their selection by path and Accept header.
 //!
-//! They are built once for a set of resources and served as shared bytes with an ETag. When the set
-//! changes (a custom resource is added or removed), the owner builds a new `Documents` and replaces
-//! the old one.
+//! Each is rendered at its first request, and then served as shared bytes with an ETag. When the set of
+//! resources changes (a custom resource is added or removed), the owner replaces the `Documents`.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use apiserver_core::api_service::Remotes;
 use apiserver_core::negotiation::{Accept, MediaType};
@@ -50,16 +49,29 @@ pub enum Found<'a> {
     NoSuchPath,
 }
 
-/// The media types of one path; only `/api` and `/apis` have the aggregated ones.
-#[derive(Clone, Debug)]
-struct Forms {
-    legacy: Document,
-    v2: Option<Document>,
-    v2beta1: Option<Document>,
+/// The part of the API that a path describes.
+enum Subject {
+    /// `/api`
+    Core,
+    /// `/apis`
+    NamedGroups,
+    Group(String),
+    /// The resources of one version of a group.
+    Version(Vec<Arc<Resource>>),
 }
 
-#[derive(Clone, Debug)]
+/// The media types of one path; only `/api` and `/apis` have the aggregated ones.
+struct Forms {
+    subject: Subject,
+    legacy: OnceLock<Document>,
+    v2: OnceLock<Document>,
+    v2beta1: OnceLock<Document>,
+}
+
 pub struct Documents {
+    resources: Vec<Arc<Resource>>,
+    remotes: Remotes,
+    server_address: String,
     paths: HashMap<String, Forms>,
 }
 
@@ -75,36 +87,84 @@ impl Documents {
         remotes: &Remotes,
         server_address: &str,
     ) -> Self {
-        let groups = group(resources);
+        let mut versions: HashMap<String, Vec<Arc<Resource>>> = HashMap::new();
+        for row in resources {
+            let root = if row.group.is_empty() { "api" } else { "apis" };
+            versions.entry(format!("/{root}/{}", row.api_version())).or_default().push(row.clone());
+        }
         let mut paths = HashMap::new();
-        let (core, named): (Vec<_>, Vec<_>) =
-            groups.into_iter().partition(|(name, _)| name.is_empty());
-        let core_versions: Vec<&str> =
-            core.iter().flat_map(|(_, versions)| versions).map(|(version, _)| *version).collect();
-        let versions = legacy::api_versions(&core_versions, server_address);
-        paths.insert("/api".to_owned(), Forms::list(&versions, &aggregated::groups(&core)));
-        let mut groups = aggregated::groups(&named);
-        remote::merge(&mut groups, remotes);
-        let summaries = groups.iter().map(summary).collect();
-        paths.insert("/apis".to_owned(), Forms::list(&legacy::group_list(summaries), &groups));
-        for group in &groups {
-            let single = Forms::single(&legacy::single_group(summary(group)));
-            paths.insert(format!("/apis/{}", text(group, "metadata.name")), single);
+        paths.insert("/api".to_owned(), Forms::new(Subject::Core));
+        paths.insert("/apis".to_owned(), Forms::new(Subject::NamedGroups));
+        let local = versions.values().map(|rows| &*rows[0].group);
+        let groups = local.chain(remotes.values().map(|remote| &*remote.group));
+        for name in groups.filter(|name| !name.is_empty()) {
+            paths.insert(format!("/apis/{name}"), Forms::new(Subject::Group(name.to_owned())));
         }
+        for (path, rows) in versions {
+            paths.insert(path, Forms::new(Subject::Version(rows)));
+        }
+        Self {
+            resources: resources.to_vec(),
+            remotes: remotes.clone(),
+            server_address: server_address.to_owned(),
+            paths,
+        }
+    }
 
-        for (_, versions) in &core {
-            for (version, resources) in versions {
-                let list = legacy::resource_list(version, resources);
-                paths.insert(format!("/api/{version}"), Forms::single(&list));
+    /// The local and remote groups of a subject in the aggregated form, with the detail that `render` gives.
+    fn groups(&self, subject: &Subject, render: fn(&str, &Versions<'_>) -> Value) -> Vec<Value> {
+        let local = group(self.resources.iter().filter(|row| subject.has_group(&row.group)));
+        let mut groups: Vec<Value> =
+            local.iter().map(|(name, versions)| render(name, versions)).collect();
+        let mut remotes = self.remotes.clone();
+        remotes.retain(|_, remote| subject.has_group(&remote.group));
+        remote::merge(&mut groups, &remotes);
+        groups
+    }
+
+    fn render_legacy(&self, subject: &Subject) -> Document {
+        let groups = self.groups(subject, aggregated::outline);
+        let value = match subject {
+            Subject::Core => {
+                let versions: Vec<&str> = groups.iter().flat_map(version_names).collect();
+                legacy::api_versions(&versions, &self.server_address)
             }
-        }
-        for (name, versions) in &named {
-            for (version, resources) in versions {
-                let list = legacy::resource_list(&format!("{name}/{version}"), resources);
-                paths.insert(format!("/apis/{name}/{version}"), Forms::single(&list));
+            Subject::NamedGroups => legacy::group_list(groups.iter().map(summary).collect()),
+            Subject::Group(_) => legacy::single_group(summary(&groups[0])),
+            Subject::Version(rows) => {
+                let resources: Vec<&Resource> = rows.iter().map(Arc::as_ref).collect();
+                legacy::resource_list(&rows[0].api_version(), &resources)
             }
-        }
-        Self { paths }
+        };
+        Document::new("", &value)
+    }
+
+    /// The document in the first accepted media type.
+    fn negotiate<'f>(
+        &self,
+        forms: &'f Forms,
+        accept: &Accept<'_>,
+    ) -> Option<(&'f Document, MediaType)> {
+        let subject = &forms.subject;
+        let has_aggregated = matches!(subject, Subject::Core | Subject::NamedGroups);
+        let render_aggregated = |version: &str, parameters: &'static str| {
+            let groups = self.groups(subject, aggregated::group);
+            Document::new(parameters, &aggregated::group_discovery_list(version, groups))
+        };
+        accept.select(|range, media_type| {
+            let parameter = |name| range.parameter(name).unwrap_or_default();
+            let document = match (parameter("g"), parameter("as"), parameter("v")) {
+                ("", "", "") => forms.legacy.get_or_init(|| self.render_legacy(subject)),
+                ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2") if has_aggregated => {
+                    forms.v2.get_or_init(|| render_aggregated("v2", AGGREGATED_V2))
+                }
+                ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2beta1") if has_aggregated => {
+                    forms.v2beta1.get_or_init(|| render_aggregated("v2beta1", AGGREGATED_V2BETA1))
+                }
+                _ => return None,
+            };
+            Some((document, media_type))
+        })
     }
 
     /// The document for a GET of `path` with this Accept header. A trailing slash is ignored.
@@ -112,7 +172,7 @@ impl Documents {
         let Some(forms) = self.paths.get(path.trim_end_matches('/')) else {
             return Found::NoSuchPath;
         };
-        match forms.negotiate(&Accept::parse(accept)) {
+        match self.negotiate(forms, &Accept::parse(accept)) {
             Some((document, media_type)) => Found::Document(document, media_type),
             None => Found::NotAcceptable,
         }
@@ -127,11 +187,12 @@ impl Documents {
 }
 
 /// Groups and their versions in the order of the table.
-fn group(resources: &[Arc<Resource>]) -> Vec<(&str, Versions<'_>)> {
+fn group<'r>(resources: impl Iterator<Item = &'r Arc<Resource>>) -> Vec<(&'r str, Versions<'r>)> {
     let mut groups: Vec<(&str, Versions<'_>)> = Vec::new();
+    let mut positions = HashMap::new();
     for resource in resources {
         let group: &str = &resource.group;
-        let index = groups.iter().position(|(name, _)| *name == group).unwrap_or_else(|| {
+        let index = *positions.entry(group).or_insert_with(|| {
             groups.push((group, Vec::new()));
             groups.len() - 1
         });
@@ -145,41 +206,29 @@ fn group(resources: &[Arc<Resource>]) -> Vec<(&str, Versions<'_>)> {
     groups
 }
 
+fn version_names(group: &Value) -> Vec<&str> {
+    items(group, "versions").iter().map(|version| text(version, "version")).collect()
+}
+
 fn summary(group: &Value) -> serde_json::Map<String, Value> {
-    let versions: Vec<&str> =
-        items(group, "versions").iter().map(|version| text(version, "version")).collect();
-    legacy::group(text(group, "metadata.name"), &versions)
+    legacy::group(text(group, "metadata.name"), &version_names(group))
+}
+
+impl Subject {
+    /// True if the subject's documents list the versions of this group.
+    fn has_group(&self, name: &str) -> bool {
+        match self {
+            Self::Core => name.is_empty(),
+            Self::NamedGroups => !name.is_empty(),
+            Self::Group(own) => own == name,
+            Self::Version(_) => false,
+        }
+    }
 }
 
 impl Forms {
-    fn single(legacy: &Value) -> Self {
-        Self { legacy: Document::new("", legacy), v2: None, v2beta1: None }
-    }
-
-    fn list(legacy: &Value, groups: &[Value]) -> Self {
-        let aggregated = |version| aggregated::group_discovery_list(version, groups);
-        Self {
-            legacy: Document::new("", legacy),
-            v2: Some(Document::new(AGGREGATED_V2, &aggregated("v2"))),
-            v2beta1: Some(Document::new(AGGREGATED_V2BETA1, &aggregated("v2beta1"))),
-        }
-    }
-
-    /// The document in the first accepted media type.
-    fn negotiate(&self, accept: &Accept<'_>) -> Option<(&Document, MediaType)> {
-        accept.select(|range, media_type| {
-            let parameter = |name| range.parameter(name).unwrap_or_default();
-            let form = (parameter("g"), parameter("as"), parameter("v"));
-            let document = match form {
-                ("", "", "") => Some(&self.legacy),
-                ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2") => self.v2.as_ref(),
-                ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2beta1") => {
-                    self.v2beta1.as_ref()
-                }
-                _ => None,
-            };
-            Some((document?, media_type))
-        })
+    fn new(subject: Subject) -> Self {
+        Self { subject, legacy: OnceLock::new(), v2: OnceLock::new(), v2beta1: OnceLock::new() }
     }
 }
 
@@ -318,15 +367,28 @@ mod tests {
     fn every_document_has_a_protobuf_form() {
         let documents = documents();
         for path in documents.paths() {
-            let forms = &documents.paths[path];
-            for document in [Some(&forms.legacy), forms.v2.as_ref(), forms.v2beta1.as_ref()] {
-                let Some(document) = document else { continue };
+            for parameters in ["", AGGREGATED_V2, AGGREGATED_V2BETA1] {
+                let accept = format!("application/json{parameters},application/json");
+                let Found::Document(document, _) = documents.find(path, Some(&accept)) else {
+                    panic!("{path} has no document");
+                };
                 let protobuf = objects::protobuf::encode(&document.body).expect(path);
                 let decoded =
                     objects::protobuf::decode(&protobuf).map(|decoded| decoded["kind"].clone());
                 let json: Value = serde_json::from_slice(&document.body).expect("JSON");
                 assert_eq!(decoded.ok().as_ref(), Some(&json["kind"]), "{path}");
             }
+        }
+    }
+
+    #[test]
+    fn a_request_renders_only_its_own_document() {
+        let documents = documents();
+        let kubectl = format!("application/json{AGGREGATED_V2},application/json");
+        for (before, path) in ["/apis/apps/v1", "/apis/apps", "/apis"].into_iter().enumerate() {
+            documents.find(path, Some(&kubectl));
+            let all = documents.paths.values().flat_map(|it| [&it.legacy, &it.v2, &it.v2beta1]);
+            assert_eq!(all.filter_map(OnceLock::get).count(), before + 1);
         }
     }
 
