@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apiserver_core::api_service::{Remote, is_remote};
-use apiserver_core::cache::{Interest, Subscription};
+use apiserver_core::cache::{Interest, Objects, Subscription};
 use apiserver_core::metrics::Outages;
 use apiserver_core::registry::{Kind, Registry};
 use base::order::CollectOrdered;
@@ -44,7 +44,7 @@ impl Aggregator {
     ) -> Option<Self> {
         let kind = registry.resource(GROUP, api_service::PLURAL)?;
         let aggregator = Self { registry, kind, client, outages };
-        for name in aggregator.names() {
+        for name in aggregator.new_names(&mut Objects::new()) {
             let remote = aggregator.stored(&name).map(|api| Remote::read(&api, None));
             aggregator.registry.serve_remote(&name, remote).await;
         }
@@ -57,8 +57,9 @@ impl Aggregator {
             self.registry.served().remotes().keys().cloned().collect_set();
         let mut loops: FuturesUnordered<_> =
             followed.iter().map(|name| self.follow(name.clone())).collect();
+        let mut seen = Objects::new();
         loop {
-            for name in self.names() {
+            for name in self.new_names(&mut seen) {
                 if followed.insert(name.clone()) {
                     loops.push(self.follow(name));
                 }
@@ -66,15 +67,22 @@ impl Aggregator {
             tokio::select! {
                 () = stopping.cancelled() => return,
                 () = changed.woken() => {}
-                Some(name) = loops.next() => { followed.remove(&name); }
+                Some(name) = loops.next() => {
+                    followed.remove(&name);
+                    // It may have come back while its loop ended.
+                    seen.remove(name.as_bytes());
+                }
             }
         }
     }
 
-    fn names(&self) -> Vec<String> {
-        let objects = self.kind.cache.snapshot(0).objects;
-        let remote = objects
-            .values()
+    /// The remote APIServices among those that differ from `seen`, which is brought up to date.
+    fn new_names(&self, seen: &mut Objects) -> Vec<String> {
+        let before = std::mem::replace(seen, self.kind.cache.snapshot(0).objects);
+        let remote = seen
+            .iter()
+            .filter(|(key, entry)| before.get(*key).is_none_or(|known| !Arc::ptr_eq(known, entry)))
+            .map(|(_, entry)| entry)
             .filter(|entry| entry.resident_object().is_some_and(|api| is_remote(&api)));
         remote.map(|entry| entry.name().to_owned()).collect()
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use apiserver_core::cache::Interest;
+use apiserver_core::cache::{Interest, Objects};
 use apiserver_core::clock::time_text;
 use apiserver_core::kinds::api_service::{LOCAL, Verdict, conditions};
 use apiserver_core::registry::own_write::delete;
@@ -41,8 +41,9 @@ async fn create_for(registry: &Registry, versions: Served) -> Result<(), Bootstr
 pub async fn keep(registry: Arc<Registry>, stopping: CancellationToken) {
     let Some(kind) = registry.resource(GROUP, api_service::PLURAL) else { return };
     let changed = kind.cache.subscribe(Interest::Everything);
+    let mut checked = Objects::new();
     loop {
-        let updated = update(&registry, &kind).await;
+        let updated = update(&registry, &kind, &mut checked).await;
         if let Err(error) = &updated {
             tracing::warn!(error, "the APIServices of this server are not up to date");
         }
@@ -62,10 +63,19 @@ fn served(registry: &Registry) -> Served {
     rows.map(|row| (row.group.to_string(), row.version.to_string())).collect()
 }
 
-/// Deletes those of versions that are gone, and creates those of new ones.
-async fn update(registry: &Registry, kind: &Kind) -> Result<(), String> {
+/// Deletes those of versions that are gone, and creates those of new ones. `checked` has the APIServices of the
+/// last complete round, which are not parsed again while their version is served.
+async fn update(registry: &Registry, kind: &Kind, checked: &mut Objects) -> Result<(), String> {
     let mut missing = served(registry);
-    let entries: Vec<_> = kind.cache.snapshot(0).objects.values().cloned().collect();
+    let objects = kind.cache.snapshot(0).objects;
+    let mut entries = Vec::new();
+    for (key, entry) in &objects {
+        let is_checked = checked.get(key).is_some_and(|known| Arc::ptr_eq(known, entry));
+        let (version, group) = entry.name().split_once('.').unwrap_or_default();
+        if !is_checked || !missing.remove(&(group.to_owned(), version.to_owned())) {
+            entries.push(entry.clone());
+        }
+    }
     for entry in entries {
         let Some(api) = entry.resident_object() else { continue };
         let version = (text(&api, "spec.group").to_owned(), text(&api, "spec.version").to_owned());
@@ -78,6 +88,7 @@ async fn update(registry: &Registry, kind: &Kind) -> Result<(), String> {
         };
         written.map_err(|status| status.to_string())?;
     }
+    *checked = objects;
     create_for(registry, missing).await.map_err(|error| error.to_string())
 }
 
