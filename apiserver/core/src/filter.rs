@@ -8,12 +8,16 @@ use objects::validation::names;
 use resources::Status;
 use resources::resource::Resource;
 
-use crate::cache::{Entry, Interest, LabelBits};
+use crate::cache::{Attribute, Entry, Interest, LabelBits, Term};
 use crate::registry::Kind;
 use crate::request::Query;
 
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
+
+/// Requirements of a label selector that are looked up, which bounds what a watcher adds to a write. Further ones
+/// only filter.
+const MAX_LABEL_TERMS: usize = 8;
 
 #[derive(Clone)]
 pub struct Filter {
@@ -163,21 +167,26 @@ impl Filter {
         if self.namespace.is_empty() { String::new() } else { format!("{}/", self.namespace) }
     }
 
-    /// The changes that can concern a watch: the narrowest condition that an index has.
+    /// The conditions by which the cache can look up the objects of a list and the changes of a watch.
     pub fn interest(&self) -> Interest {
         if let Some(key) = self.single() {
             return Interest::Object(key.into_bytes().into());
         }
-        if let Some(name) = self.exact_name() {
-            return Interest::Name(name.into());
+        let name = self.exact_name().map(|name| Term::equals(Attribute::Name, name));
+        let fields = self.row.selectable_fields.iter().filter_map(|field| {
+            let value = self.fields.exact(field)?;
+            Some(Term::equals(Attribute::Field(self.position(field)?), value))
+        });
+        let labels = self.labels.requirements().iter().filter_map(Term::implied_by);
+        let mut terms: Vec<Term> =
+            name.into_iter().chain(fields).chain(labels.take(MAX_LABEL_TERMS)).collect();
+        match self.namespace.as_str() {
+            "" if terms.is_empty() => return Interest::Everything,
+            "" => {}
+            namespace if terms.is_empty() => return Interest::Namespace(namespace.into()),
+            namespace => terms.push(Term::equals(Attribute::Namespace, namespace)),
         }
-        let exact = |field| Some((self.position(field)?, self.fields.exact(field)?));
-        let field = self.row.selectable_fields.iter().find_map(|field| exact(field));
-        match (field, self.namespace.as_str()) {
-            (Some((at, value)), _) => Interest::Field { at, value: value.into() },
-            (None, "") => Interest::Everything,
-            (None, namespace) => Interest::Namespace(namespace.into()),
-        }
+        Interest::Matching(terms.into())
     }
 }
 
@@ -199,16 +208,19 @@ mod tests {
         let object = |key: &'static str| Interest::Object(key.into());
         let pods = row("pods");
         let at = pods.selectable_fields.iter().position(|field| field == "spec.nodeName").unwrap();
+        let on_node = Term::equals(Attribute::Field(at), "n");
+        let in_namespace = Term::equals(Attribute::Namespace, "a");
+        let named = Term::equals(Attribute::Name, "p");
         let rows = [
             ("pods", "", "", Interest::Everything),
             ("pods", "a", "", Interest::Namespace("a".into())),
             ("pods", "", "metadata.namespace=a", Interest::Namespace("a".into())),
             ("pods", "", "metadata.namespace=A/b", Interest::Everything),
-            ("pods", "", "metadata.name=p", Interest::Name("p".into())),
+            ("pods", "", "metadata.name=p", Interest::Matching([named].into())),
             ("pods", "a", "metadata.name=p", object("a/p")),
             ("pods", "", "metadata.namespace=a,metadata.name=p", object("a/p")),
-            ("pods", "", "spec.nodeName=n", Interest::Field { at, value: "n".into() }),
-            ("pods", "a", "spec.nodeName=n", Interest::Field { at, value: "n".into() }),
+            ("pods", "", "spec.nodeName=n", Interest::Matching([on_node.clone()].into())),
+            ("pods", "a", "spec.nodeName=n", Interest::Matching([on_node, in_namespace].into())),
             ("pods", "", "spec.nodeName!=n", Interest::Everything),
             ("nodes", "", "metadata.name=n", object("n")),
         ];

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use apiserver_core::cache::{Entry, Objects};
-use base::order::{CollectOrdered, Order};
+use base::order::CollectOrdered;
 use objects::fields::{at, entry, items};
 use resources::custom_resource::definition::CLEANUP_FINALIZER;
 use resources::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
 use resources::custom_resource::{Definition, Names, rows};
 use resources::resource::Resource;
 use serde_json::{Value, json};
+
+/// The rows of definitions by their names. One that is gone has none.
+pub type CustomRows = BTreeMap<String, Vec<Arc<Resource>>>;
 
 #[derive(Default)]
 pub struct Known {
@@ -23,8 +26,11 @@ struct Seen {
     definition: Arc<Definition>,
     /// The object without its schemas.
     outline: Value,
-    rows: Vec<Arc<Resource>>,
-    /// The inputs of `rows`, besides the definition.
+    /// The names that the outline's status grants.
+    accepted: Names,
+    /// True if the definition has all names that it asks for, so that no other one affects its status.
+    is_settled: bool,
+    /// The inputs of its rows, besides the definition.
     served_as: (Names, bool),
     /// The outline's status is not stored yet.
     is_new_status: bool,
@@ -33,8 +39,8 @@ struct Seen {
 /// Pending work. A status is there until it comes back in a newer definition.
 #[derive(Default)]
 pub struct Plan {
-    /// Set if other resources are served than before.
-    pub rows: Option<Vec<Arc<Resource>>>,
+    /// Only the definitions whose resources have changed.
+    pub rows: CustomRows,
     pub statuses: Vec<NewStatus>,
     /// Deleted definitions that wait for their objects.
     pub terminating: Vec<String>,
@@ -53,11 +59,11 @@ impl Known {
     pub fn update(&mut self, objects: &Objects, now: &str) -> Plan {
         let names: BTreeSet<&str> = objects.values().map(|entry| entry.name()).collect_set();
         let mut groups = BTreeSet::new();
-        let mut changed = false;
+        let mut plan = Plan::default();
         self.definitions.retain(|name, seen| {
             let stays = names.contains(name.as_str());
             if !stays {
-                changed = true;
+                plan.rows.insert(name.clone(), Vec::new());
                 groups.insert(seen.definition.group.clone());
             }
             stays
@@ -65,21 +71,7 @@ impl Known {
         for entry in objects.values() {
             groups.extend(self.see(entry));
         }
-        let mut plan = Plan::default();
-        groups.iter().for_each(|group| self.settle(group, now));
-        for seen in self.definitions.values_mut() {
-            changed |= seen.renew_rows();
-        }
-        if changed {
-            let mut rows: Vec<_> =
-                self.definitions.values().flat_map(|seen| seen.rows.clone()).collect();
-            // Discovery has groups by name, and their best version first.
-            rows.order_by_key(|row| {
-                let priority = resources::custom_resource::definition::priority(&row.version);
-                (row.group.to_string(), std::cmp::Reverse(priority), row.plural.to_string())
-            });
-            plan.rows = Some(rows);
-        }
+        groups.iter().for_each(|group| self.settle(group, now, &mut plan.rows));
         let new = self.definitions.iter().filter(|(_, seen)| seen.is_new_status);
         plan.statuses = new.map(|(name, seen)| seen.new_status(name)).collect();
         let waiting = self.definitions.iter().filter(|(_, seen)| seen.waits_for_objects());
@@ -89,7 +81,7 @@ impl Known {
 
     pub fn definition(&self, name: &str) -> Option<(Arc<Definition>, Names)> {
         let seen = self.definitions.get(name)?;
-        Some((seen.definition.clone(), accepted_names(&seen.outline)))
+        Some((seen.definition.clone(), seen.accepted.clone()))
     }
 
     /// Takes one definition; returns its group if it has changed.
@@ -115,32 +107,47 @@ impl Known {
             }
         };
         let group = definition.group.clone();
-        let (rows, served_as) = match self.definitions.remove(name) {
-            Some(old) if Arc::ptr_eq(&old.definition, &definition) => (old.rows, old.served_as),
+        let served_as = match self.definitions.remove(name) {
+            Some(old) if Arc::ptr_eq(&old.definition, &definition) => old.served_as,
             _ => Default::default(),
         };
         let revision = entry.mod_revision;
-        let seen = Seen { revision, definition, outline, rows, served_as, is_new_status: false };
+        let accepted = accepted_names(&outline);
+        let seen = Seen {
+            revision,
+            definition,
+            outline,
+            accepted,
+            is_settled: false,
+            served_as,
+            is_new_status: false,
+        };
         self.definitions.insert(name.to_owned(), seen);
         Some(group)
     }
 
-    /// Grants names within a group.
-    fn settle(&mut self, group: &str, now: &str) {
-        let in_group = |seen: &&mut Seen| seen.definition.group == group;
+    /// Grants names within a group, and adds the rows that change to `changed`.
+    fn settle(&mut self, group: &str, now: &str, changed: &mut CustomRows) {
         let mut used = Used::default();
-        for seen in self.definitions.values_mut().filter(in_group) {
-            used.add(&accepted_names(&seen.outline));
+        for seen in self.definitions.values().filter(|seen| seen.definition.group == group) {
+            used.add(&seen.accepted);
         }
-        for seen in self.definitions.values_mut() {
-            if seen.definition.group != group || seen.is_deleting() {
+        for (name, seen) in &mut self.definitions {
+            if seen.is_settled || seen.definition.group != group {
                 continue;
             }
-            let next = status(&seen.outline, &used, now);
-            if next != seen.outline["status"] {
-                seen.outline["status"] = next;
-                seen.is_new_status = true;
-                used.add(&accepted_names(&seen.outline));
+            if !seen.is_deleting() {
+                let next = status(&seen.outline, &used, now);
+                if next != seen.outline["status"] {
+                    seen.outline["status"] = next;
+                    seen.accepted = accepted_names(&seen.outline);
+                    seen.is_new_status = true;
+                    used.add(&seen.accepted);
+                }
+            }
+            seen.is_settled = is_true(&seen.outline, "NamesAccepted");
+            if let Some(rows) = seen.new_rows() {
+                changed.insert(name.clone(), rows);
             }
         }
     }
@@ -161,22 +168,21 @@ impl Seen {
         self.is_deleting() && finalizers.iter().any(|finalizer| finalizer == CLEANUP_FINALIZER)
     }
 
-    /// Makes the rows again if the definition or its status tells something else; true if so.
-    fn renew_rows(&mut self) -> bool {
+    /// Makes the rows again if the definition or its status tells something else.
+    fn new_rows(&mut self) -> Option<Vec<Arc<Resource>>> {
         let is_served =
             is_true(&self.outline, "NamesAccepted") || is_true(&self.outline, "Established");
-        let names = if is_served { accepted_names(&self.outline) } else { Names::default() };
+        let names = if is_served { self.accepted.clone() } else { Names::default() };
         let served_as = (names, self.is_deleting());
         if served_as == self.served_as {
-            return false;
+            return None;
         }
         self.served_as = served_as;
         let (names, is_deleting) = &self.served_as;
-        self.rows = match names.plural.as_str() {
+        Some(match names.plural.as_str() {
             "" => Vec::new(),
             _ => rows(&self.definition, names, *is_deleting).into_iter().map(Arc::new).collect(),
-        };
-        true
+        })
     }
 }
 
@@ -235,22 +241,37 @@ mod tests {
         let mut known = Known::default();
         let first =
             known.update(&Objects::from_iter([object("widgets", "Widget", 1, &json!({}))]), NOW);
-        assert_eq!(first.rows.unwrap().len(), 1);
+        assert_eq!(first.rows["widgets.example.com"].len(), 1);
         let [new] = first.statuses.as_slice() else { panic!("one status") };
         assert_eq!((new.name.as_str(), new.revision), ("widgets.example.com", 1));
         // The written status comes back.
         let written = object("widgets", "Widget", 2, &new.status);
         let again = known.update(&Objects::from_iter([written.clone()]), NOW);
-        assert!(again.rows.is_none() && again.statuses.is_empty());
+        assert!(again.rows.is_empty() && again.statuses.is_empty());
         // A second one wants the same kind; it gets it when the first one has gone.
         let rival = object("gadgets", "Widget", 3, &json!({}));
         let refused = known.update(&Objects::from_iter([written, rival]), NOW);
         assert_eq!(refused.statuses[0].status["conditions"][0]["status"], "False");
-        assert!(refused.rows.is_none());
+        assert!(refused.rows.is_empty());
         let rival = object("gadgets", "Widget", 4, &refused.statuses[0].status);
         let alone = known.update(&Objects::from_iter([rival]), NOW);
-        assert_eq!(alone.rows.unwrap()[0].plural, "gadgets");
+        assert!(alone.rows["widgets.example.com"].is_empty());
+        assert_eq!(alone.rows["gadgets.example.com"][0].plural, "gadgets");
         assert_eq!(alone.statuses[0].status["conditions"][0]["status"], "True");
-        assert!(known.update(&Objects::new(), NOW).rows.unwrap().is_empty());
+        assert!(known.update(&Objects::new(), NOW).rows["gadgets.example.com"].is_empty());
+    }
+
+    #[test]
+    fn a_change_concerns_only_its_definition_and_those_that_wait_for_a_name() {
+        let mut known = Known::default();
+        let mut objects = Objects::new();
+        let steps = [("as", "A", 1), ("bs", "B", 1), ("cs", "C", 1), ("rivals", "A", 0)];
+        for (revision, (plural, kind, changed)) in (1..).zip(steps) {
+            objects.extend([object(plural, kind, revision, &json!({}))]);
+            assert_eq!(known.update(&objects, NOW).rows.len(), changed, "{plural}");
+        }
+        objects.remove("as.example.com".as_bytes());
+        let changed: Vec<String> = known.update(&objects, NOW).rows.into_keys().collect();
+        assert_eq!(changed, ["as.example.com", "rivals.example.com"]);
     }
 }

@@ -9,25 +9,30 @@ use apiserver_core::clock::time_text;
 use apiserver_core::registry::{Kind, Registry};
 use futures::StreamExt;
 use objects::fields::text;
-use resources::resource::Resource;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::cleanup::clean_up;
-use super::known::{Known, NewStatus, Plan};
+use super::known::{CustomRows, Known, NewStatus, Plan};
 use super::write::{GROUP, PLURAL, change};
 
 /// Statuses written at a time: many definitions come together when something is installed.
 const WRITERS: usize = 16;
 
-/// Pause after a failed write.
+/// Definitions whose objects are loaded at a time. Each has two caches meanwhile.
+const LOADS: usize = 16;
+
+/// Pause after a failed write or load.
 const RETRY: Duration = Duration::from_secs(1);
 
 pub struct Definitions {
     registry: Arc<Registry>,
     known: Known,
-    /// Rows that could not be served yet.
-    unserved: Option<Vec<Arc<Resource>>>,
+    /// Rows that wait for their turn, or for the load of their definition's former rows.
+    unserved: CustomRows,
+    /// The definition's name for each task of `loads`.
+    loading: HashMap<Id, String>,
+    loads: JoinSet<()>,
     /// Running clean-ups by the definition's name. Dropping the set stops them.
     cleanups: HashMap<String, AbortHandle>,
     tasks: JoinSet<()>,
@@ -38,7 +43,9 @@ impl Definitions {
         Self {
             registry,
             known: Known::default(),
-            unserved: None,
+            unserved: CustomRows::new(),
+            loading: HashMap::new(),
+            loads: JoinSet::new(),
             cleanups: HashMap::new(),
             tasks: JoinSet::new(),
         }
@@ -46,7 +53,12 @@ impl Definitions {
 
     /// Serves the resources of all definitions that are stored. Statuses follow in `run`.
     pub async fn serve(&mut self) -> Result<(), ReflectorError> {
-        self.look().await.map(drop)
+        let Some(kind) = self.kind() else { return Ok(()) };
+        let rows = self.look(&kind).rows;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        self.registry.serve_custom(&rows).await
     }
 
     /// Follows the definitions until `stopping`.
@@ -54,13 +66,8 @@ impl Definitions {
         let Some(kind) = self.kind() else { return };
         let changed = kind.cache.subscribe(Interest::Everything);
         while !stopping.is_cancelled() {
-            let done = match self.look().await {
-                Ok(plan) => self.perform(&kind, plan).await,
-                Err(error) => {
-                    tracing::warn!(%error, "custom resources cannot be served yet");
-                    false
-                }
-            };
+            let plan = self.look(&kind);
+            let done = self.perform(&kind, plan).await;
             let pause = async {
                 if done { std::future::pending().await } else { tokio::time::sleep(RETRY).await }
             };
@@ -68,6 +75,7 @@ impl Definitions {
                 () = stopping.cancelled() => {}
                 () = changed.woken() => {}
                 () = pause => {}
+                Some(ended) = self.loads.join_next_with_id() => self.end_load(ended),
             }
         }
     }
@@ -76,20 +84,49 @@ impl Definitions {
         self.registry.resource(GROUP, PLURAL)
     }
 
-    async fn look(&mut self) -> Result<Plan, ReflectorError> {
-        let Some(kind) = self.kind() else { return Ok(Plan::default()) };
+    fn look(&mut self, kind: &Kind) -> Plan {
         let now = time_text(self.registry.sources.now());
-        let mut plan = self.known.update(&kind.cache.snapshot(0).objects, &now);
-        if let Some(rows) = plan.rows.take().or_else(|| self.unserved.take()) {
-            let served = self.registry.serve_custom(rows.clone()).await;
-            self.unserved = served.is_err().then_some(rows);
-            served?;
-        }
-        Ok(plan)
+        self.known.update(&kind.cache.snapshot(0).objects, &now)
     }
 
-    /// Writes statuses and starts clean-ups; false if something has to be tried again.
-    async fn perform(&mut self, kind: &Arc<Kind>, plan: Plan) -> bool {
+    fn is_loading(&self, name: &str) -> bool {
+        self.loading.values().any(|loading| loading == name)
+    }
+
+    /// True if requests get the definition as it was last seen.
+    fn is_served(&self, name: &str) -> bool {
+        !self.unserved.contains_key(name) && !self.is_loading(name)
+    }
+
+    /// Gives each changed definition a task, so that one with many objects does not hold up another.
+    fn start_loads(&mut self) {
+        while let Some(ended) = self.loads.try_join_next_with_id() {
+            self.end_load(ended);
+        }
+        while self.loading.len() < LOADS {
+            let next = self.unserved.keys().find(|name| !self.is_loading(name)).cloned();
+            let Some(name) = next else { return };
+            let rows = self.unserved.remove_entry(&name).into_iter().collect();
+            let task = base::task::spawn_in(&mut self.loads, load(self.registry.clone(), rows));
+            self.loading.insert(task.id(), name);
+        }
+    }
+
+    fn end_load(&mut self, ended: Result<(Id, ()), JoinError>) {
+        let task = match ended {
+            Ok((task, ())) => task,
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Err(cancelled) => cancelled.id(),
+        };
+        self.loading.remove(&task);
+    }
+
+    /// Starts loads. For the definitions that are served, writes statuses and starts clean-ups. False if something
+    /// has to be tried again.
+    async fn perform(&mut self, kind: &Arc<Kind>, mut plan: Plan) -> bool {
+        self.unserved.append(&mut plan.rows);
+        self.start_loads();
+        plan.statuses.retain(|new| self.is_served(&new.name));
         self.cleanups.retain(|name, task| {
             // It would go on to delete the objects of a new definition of that name.
             if !plan.terminating.contains(name) {
@@ -99,7 +136,7 @@ impl Definitions {
         });
         while self.tasks.try_join_next().is_some() {}
         for name in plan.terminating {
-            if self.cleanups.contains_key(&name) {
+            if self.cleanups.contains_key(&name) || !self.is_served(&name) {
                 continue;
             }
             let Some((definition, names)) = self.known.definition(&name) else { continue };
@@ -112,6 +149,14 @@ impl Definitions {
         let written: Vec<bool> =
             futures::stream::iter(writes).buffer_unordered(WRITERS).collect().await;
         written.into_iter().all(|written| written)
+    }
+}
+
+/// Tries until the rows are served, or the task is dropped.
+async fn load(registry: Arc<Registry>, rows: CustomRows) {
+    while let Err(error) = registry.serve_custom(&rows).await {
+        tracing::warn!(%error, "custom resources cannot be served yet");
+        tokio::time::sleep(RETRY).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! The objects of one resource, by key and by node.
+//! The objects of one resource, by key, by node, and by what its lists select.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,7 +7,10 @@ use bytes::Bytes;
 use imbl::OrdMap;
 use resources::resource::Resource;
 
-use super::{Entry, Interest};
+use super::ranks::Ranks;
+use super::selector_index::SelectorIndexes;
+use super::snapshot::Lookup;
+use super::{Attribute, Entry, Interest, Snapshot};
 
 /// Objects by their key after the prefix. A persistent map: a clone is a snapshot and costs one
 /// reference.
@@ -25,6 +28,8 @@ pub(super) struct Contents {
     node_field: Option<usize>,
     /// Every kubelet lists its pods, so without this their lists cost nodes times pods.
     by_node: HashMap<Box<str>, Objects>,
+    ranks: Ranks,
+    pub indexes: SelectorIndexes,
 }
 
 impl Contents {
@@ -34,6 +39,8 @@ impl Contents {
             lost: Objects::new(),
             node_field: node_field(row),
             by_node: HashMap::new(),
+            ranks: Ranks::default(),
+            indexes: SelectorIndexes::default(),
         }
     }
 
@@ -47,6 +54,12 @@ impl Contents {
             Some(entry) => self.all.insert(key.clone(), entry.clone()),
             None => self.all.remove(key),
         };
+        match (&previous, entry) {
+            (None, Some(_)) => self.ranks.added(&self.all, key),
+            (Some(_), None) => self.ranks.removed(key),
+            (None, None) | (Some(_), Some(_)) => {}
+        }
+        self.indexes.update(key, previous.as_deref(), entry.map(Arc::as_ref));
         if let Some(lost) = entry.filter(|entry| entry.is_lost()) {
             self.lost.insert(key.clone(), lost.clone());
         } else if !self.lost.is_empty() {
@@ -72,10 +85,33 @@ impl Contents {
     }
 
     /// At least the objects that can concern `interest`.
-    pub fn of_interest(&self, interest: &Interest) -> Objects {
-        match interest.node(self.node_field) {
-            Some(node) => self.on_node(node).union(self.lost.clone()),
-            None => self.all.clone(),
+    pub fn snapshot(&self, interest: &Interest, revision: i64) -> Snapshot {
+        let (objects, ranks) = match interest.node(self.node_field) {
+            Some(node) => (self.on_node(node).union(self.lost.clone()), Ranks::default()),
+            None => (self.all.clone(), self.ranks.clone()),
+        };
+        let terms = interest.terms().iter();
+        let lookups = terms
+            .filter_map(|term| Some(Lookup::new(term, self.indexes.postings(&term.attribute)?)))
+            .collect();
+        Snapshot { objects, revision, ranks, lookups, unindexed: self.lost.clone() }
+    }
+
+    /// Adds the indexes that `interest` lacks. True if there is one to fill.
+    pub fn add_indexes(&mut self, interest: &Interest) -> bool {
+        let node = self.node_field.map(Attribute::Field);
+        let mut has_added = false;
+        for attribute in interest.terms().iter().map(|term| &term.attribute) {
+            // A namespace is a range of keys, and a node has a map of its own.
+            if *attribute != Attribute::Namespace && Some(attribute) != node.as_ref() {
+                has_added |= self.indexes.add(attribute);
+            }
         }
+        has_added
+    }
+
+    /// Takes one step of filling. False if all indexes were complete.
+    pub fn fill_indexes(&mut self) -> bool {
+        self.indexes.fill(&self.all)
     }
 }

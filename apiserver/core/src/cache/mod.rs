@@ -2,9 +2,9 @@
 //! ring buffer of recent changes.
 //!
 //! Ownership: one task (the [`Reflector`]) follows the whole store with a single watch and is the
-//! only writer of every [`ResourceCache`]. With one watch on everything instead of one per
-//! resource, it learns of every revision without progress requests, so a consistent read is "wait
-//! until the reflector has passed the store's revision".
+//! only writer of the objects in every served [`ResourceCache`]. With one watch on everything instead
+//! of one per resource, it learns of every revision without progress requests, so a consistent read is
+//! "wait until the reflector has passed the store's revision".
 //!
 //! Ordering: a revision's changes are applied to all caches before the reflector announces it.
 //! Within one cache the objects and the ring change together under its lock, so a snapshot with its
@@ -33,15 +33,25 @@ mod growth;
 mod history_test;
 mod index;
 mod label_bits;
+mod loading;
+#[cfg(test)]
+mod loading_test;
 mod pending;
+mod ranks;
 mod reflector;
 mod replay;
 mod resident;
 mod resource_cache;
 mod retention;
 mod ring;
+mod routes;
+#[cfg(test)]
+mod search_test;
+mod selector_index;
+mod snapshot;
 mod source;
 pub mod table_row;
+mod term;
 mod texts;
 #[cfg(test)]
 mod watch_test;
@@ -53,9 +63,12 @@ pub use damage::{DamagedObject, is_damage, read_value};
 pub use entry::{Entry, Remake};
 pub use index::{Index, Indexed};
 pub use label_bits::LabelBits;
+pub use loading::Loading;
 pub use reflector::{Caches, Reflector, ReflectorError};
 pub use replay::{PausedReplay, Position, Replay, Replayed};
-pub use resource_cache::{ResourceCache, Snapshot};
+pub use resource_cache::ResourceCache;
 pub use ring::{Cursor, Lagged};
+pub use snapshot::{Matches, Snapshot};
 pub use source::{Clear, Decrypt, Source};
+pub use term::{Attribute, Term};
 pub use watchers::{Interest, Subscription};

@@ -1,8 +1,8 @@
 //! The task that watches the store and fills every cache.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -21,7 +21,7 @@ use super::contents::Contents;
 use super::growth::Growth;
 use super::replay::MAX_REPLAYS;
 use super::retention::{self, Aging};
-use super::{Clear, ResourceCache, Source};
+use super::{Clear, Loading, ResourceCache, Source};
 use crate::compaction;
 
 /// Prefix of all keys of the apiserver.
@@ -33,8 +33,8 @@ const LOAD_PAGE: i64 = 10_000;
 /// Pause before a restart after an error of the store.
 const RESTART_PAUSE: Duration = Duration::from_millis(200);
 
-/// Waiting replacements of the caches: the registry makes one at a time.
-const REPLACEMENTS: usize = 1;
+/// Commands in the queue of the reflector's task. Further senders wait.
+const COMMANDS: usize = 1;
 
 /// Caches by storage prefix with the trailing slash.
 pub type Caches = HashMap<Bytes, Arc<ResourceCache>>;
@@ -45,6 +45,8 @@ pub enum ReflectorError {
     Load(store_contract::Error),
     #[error("cannot watch the store: {0}")]
     Watch(store_contract::Error),
+    #[error("the store's watch was interrupted during the load of a resource")]
+    Interrupted,
     #[error("the apiserver is stopping")]
     Stopped,
 }
@@ -52,11 +54,16 @@ pub enum ReflectorError {
 /// Makes new caches visible to requests.
 type Publish = Box<dyn FnOnce() + Send>;
 
-/// A new set of caches for the reflector's task, which alone fills them.
-struct Replacement {
-    caches: Caches,
-    publish: Publish,
-    done: oneshot::Sender<Result<(), ReflectorError>>,
+/// Work that the reflector's task does between two revisions.
+enum Command {
+    /// Notes changes for a load from now on. The answer is the revision before the first of them.
+    Follow { loading: Weak<Loading>, revision: oneshot::Sender<i64> },
+    Replace {
+        caches: Caches,
+        loaded: Arc<Loading>,
+        publish: Publish,
+        done: oneshot::Sender<Result<(), ReflectorError>>,
+    },
 }
 
 /// A key and its new state; absent when it was deleted.
@@ -82,15 +89,15 @@ pub struct Reflector {
     revision: watch::Sender<i64>,
     /// The revision to which the apiservers have compacted the store.
     compacted: AtomicI64,
-    replacements: mpsc::Sender<Replacement>,
+    commands: mpsc::Sender<Command>,
     /// Locked by the task while it runs.
-    waiting: Mutex<mpsc::Receiver<Replacement>>,
+    waiting: Mutex<mpsc::Receiver<Command>>,
 }
 
 impl Reflector {
     /// `quota` is that of the store, in bytes.
     pub fn new(source: Source, caches: Caches, budget: Budget, quota: u64) -> Self {
-        let (replacements, waiting) = mpsc::channel(REPLACEMENTS);
+        let (commands, waiting) = mpsc::channel(COMMANDS);
         Self {
             source,
             shares: Shares::of(budget),
@@ -99,7 +106,7 @@ impl Reflector {
             caches: ArcSwap::from_pointee(caches),
             revision: watch::Sender::new(0),
             compacted: AtomicI64::new(0),
-            replacements,
+            commands,
             waiting: Mutex::new(waiting),
         }
     }
@@ -108,18 +115,35 @@ impl Reflector {
         self.caches.load_full()
     }
 
-    /// Fills these caches from now on, and no others. New ones are loaded before this returns;
-    /// watches of those that are gone end.
+    /// Loads new caches for `replace_caches`. This runs in the caller's task, and the other caches go on.
+    pub async fn load_caches(&self, caches: Caches) -> Result<Arc<Loading>, ReflectorError> {
+        let loading = Arc::new(Loading::new(caches));
+        let (revision, followed) = oneshot::channel();
+        let command = Command::Follow { loading: Arc::downgrade(&loading), revision };
+        self.commands.send(command).await.map_err(|_| ReflectorError::Stopped)?;
+        let revision = followed.await.map_err(|_| ReflectorError::Stopped)?;
+        for (prefix, cache) in &loading.caches {
+            let mut objects = Contents::new(&cache.row);
+            let load = |stored: Clear| cache.load(&mut objects, &stored, &self.shares);
+            self.read(KeyRange::prefix(prefix.clone()), revision, load).await?;
+            cache.reset(objects, revision);
+        }
+        Ok(loading)
+    }
+
+    /// Fills these caches from now on, and no others. New ones have to be among the `loaded`. Watches of those that
+    /// are gone end.
     ///
-    /// `publish` runs after the load, before any cache is retired and before any further revision is applied.
-    /// So a cache that is looked up after the wait for a revision has that revision.
+    /// `publish` runs when all caches are current, before any is retired and before any further revision is
+    /// applied. So a cache that is looked up after the wait for a revision has that revision.
     pub async fn replace_caches(
         &self,
         caches: Caches,
+        loaded: Arc<Loading>,
         publish: Publish,
     ) -> Result<(), ReflectorError> {
         let (done, replaced) = oneshot::channel();
-        let sent = self.replacements.send(Replacement { caches, publish, done }).await;
+        let sent = self.commands.send(Command::Replace { caches, loaded, publish, done }).await;
         sent.map_err(|_| ReflectorError::Stopped)?;
         replaced.await.unwrap_or(Err(ReflectorError::Stopped))
     }
@@ -244,19 +268,53 @@ impl Reflector {
         }
     }
 
-    /// Loads the new caches at the revision that the others have reached.
-    async fn replace(&self, caches: Caches, publish: Publish) -> Result<(), ReflectorError> {
+    /// `loads` are those that have seen every event since their start.
+    async fn perform(&self, command: Command, loads: &mut Vec<Weak<Loading>>) {
+        loads.retain(|loading| loading.strong_count() > 0);
+        match command {
+            Command::Follow { loading, revision } => {
+                loads.push(loading);
+                let _ = revision.send(self.revision());
+            }
+            Command::Replace { caches, loaded, publish, done } => {
+                let followed = loads.iter().position(|it| it.ptr_eq(&Arc::downgrade(&loaded)));
+                let replaced = match followed {
+                    Some(at) => {
+                        loads.swap_remove(at);
+                        self.replace(caches, &loaded, publish).await
+                    }
+                    None => Err(ReflectorError::Interrupted),
+                };
+                // If nobody waits for the answer any more, the caches are replaced all the same.
+                let _ = done.send(replaced);
+            }
+        }
+    }
+
+    /// Brings the loaded caches to the revision that the others have reached, and puts them to use.
+    async fn replace(
+        &self,
+        caches: Caches,
+        loaded: &Loading,
+        publish: Publish,
+    ) -> Result<(), ReflectorError> {
         let (present, revision) = (self.caches(), self.revision());
         let is_in = |all: &Caches, prefix: &Bytes, cache: &Arc<ResourceCache>| {
             all.get(prefix).is_some_and(|known| Arc::ptr_eq(known, cache))
         };
-        for (prefix, cache) in
-            caches.iter().filter(|(prefix, cache)| !is_in(&present, prefix, cache))
-        {
-            let mut objects = Contents::new(&cache.row);
-            let load = |stored: Clear| cache.load(&mut objects, &stored, &self.shares);
-            self.read(KeyRange::prefix(prefix.clone()), revision, load).await?;
-            cache.reset(objects, revision);
+        let is_filled = caches.iter().all(|(prefix, cache)| {
+            is_in(&present, prefix, cache) || is_in(&loaded.caches, prefix, cache)
+        });
+        if !is_filled {
+            return Err(ReflectorError::Interrupted);
+        }
+        for event in loaded.take_missed() {
+            let Some(cache) = cache_of(&loaded.caches, &event.kv.key) else { continue };
+            let change = self.key_change(&event).await.map_err(ReflectorError::Load)?;
+            cache.apply(revision, &[change], &self.shares);
+            // These changes are merged and out of order, so no watch or list may go back before them.
+            cache.shorten_ring(|ring| ring.reset(revision));
+            tokio::task::coop::consume_budget().await;
         }
         publish();
         for (_, gone) in present.iter().filter(|(prefix, cache)| !is_in(&caches, prefix, cache)) {
@@ -274,16 +332,16 @@ impl Reflector {
         cancel: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let mut replacements = self.waiting.lock().await;
+            let mut commands = self.waiting.lock().await;
             loop {
                 let interrupted = tokio::select! {
-                    () = cancel.cancelled() => return replacements.close(),
-                    interrupted = self.follow(&mut watcher, &mut replacements) => interrupted,
+                    () = cancel.cancelled() => return refuse_all(&mut commands),
+                    interrupted = self.follow(&mut watcher, &mut commands) => interrupted,
                 };
                 tracing::warn!(?interrupted, "the store's watch ended; it is opened again");
                 watcher = loop {
                     tokio::select! {
-                        () = cancel.cancelled() => return replacements.close(),
+                        () = cancel.cancelled() => return refuse_all(&mut commands),
                         () = tokio::time::sleep(RESTART_PAUSE) => {}
                     }
                     match self.resume(&interrupted).await {
@@ -298,9 +356,11 @@ impl Reflector {
     async fn follow(
         &self,
         watcher: &mut Watcher,
-        replacements: &mut mpsc::Receiver<Replacement>,
+        commands: &mut mpsc::Receiver<Command>,
     ) -> Interrupted {
         let mut aging = Aging::new();
+        // An interruption forgets them, because events may be lost.
+        let mut loads: Vec<Weak<Loading>> = Vec::new();
         loop {
             let item = tokio::select! {
                 item = watcher.items.recv() => item,
@@ -308,12 +368,12 @@ impl Reflector {
                     if self.caches().values().any(|cache| cache.has_repaired()) {
                         return Interrupted::Repaired;
                     }
+                    self.caches().values().for_each(|cache| cache.age_indexes());
                     aging.age(&self.caches(), self.revision(), &self.shares.changes);
                     continue;
                 }
-                Some(Replacement { caches, publish, done }) = replacements.recv() => {
-                    // If nobody waits for the answer any more, the caches are replaced all the same.
-                    let _ = done.send(self.replace(caches, publish).await);
+                Some(command) = commands.recv() => {
+                    self.perform(command, &mut loads).await;
                     continue;
                 }
             };
@@ -323,6 +383,9 @@ impl Reflector {
             let items: Vec<_> =
                 [item].into_iter().chain(ready).take(WATCH_CHANNEL_CAPACITY).collect();
             for item in items {
+                if let WatchItem::Events { events, .. } = &item {
+                    loads.iter().filter_map(Weak::upgrade).for_each(|loading| loading.note(events));
+                }
                 if let Err(interrupted) = self.take(item).await {
                     return interrupted;
                 }
@@ -352,6 +415,14 @@ impl Reflector {
         Ok(())
     }
 
+    async fn key_change(&self, event: &Event) -> Result<KeyChange, store_contract::Error> {
+        let stored = match event.event_type {
+            EventType::Put => Some(self.source.clear(KeyValue::clone(&event.kv)).await?),
+            EventType::Delete => None,
+        };
+        Ok((event.kv.key.clone(), stored))
+    }
+
     async fn apply(&self, revision: i64, events: &[Event]) -> Result<(), store_contract::Error> {
         let caches = self.caches();
         // One revision rarely changes more than one or two resources.
@@ -363,11 +434,7 @@ impl Reflector {
             }
             self.growth.note(event);
             let Some(cache) = cache_of(&caches, &event.kv.key) else { continue };
-            let stored = match event.event_type {
-                EventType::Put => Some(self.source.clear(KeyValue::clone(&event.kv)).await?),
-                EventType::Delete => None,
-            };
-            let change = (event.kv.key.clone(), stored);
+            let change = self.key_change(event).await?;
             match touched.iter_mut().find(|(known, _)| Arc::ptr_eq(known, cache)) {
                 Some((_, changes)) => changes.push(change),
                 None => touched.push((cache, vec![change])),
@@ -382,8 +449,14 @@ impl Reflector {
     }
 }
 
+/// Ends the wait of every sender, also of one whose command is queued.
+fn refuse_all(commands: &mut mpsc::Receiver<Command>) {
+    commands.close();
+    while commands.try_recv().is_ok() {}
+}
+
 /// The cache of a key, whose prefix is like `/registry/pods/` or `/registry/services/specs/`.
-fn cache_of<'c>(caches: &'c Caches, key: &[u8]) -> Option<&'c Arc<ResourceCache>> {
+pub(super) fn cache_of<'c>(caches: &'c Caches, key: &[u8]) -> Option<&'c Arc<ResourceCache>> {
     let slashes = key.iter().enumerate().filter(|(_, byte)| **byte == b'/');
     slashes.skip(2).take(2).find_map(|(at, _)| caches.get(&key[..=at]))
 }

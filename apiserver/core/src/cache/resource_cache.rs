@@ -22,15 +22,12 @@ use super::ring::Ring;
 use super::source::Text;
 use super::watchers::Watchers;
 use super::{
-    Change, Clear, Cursor, DamagedObject, Entry, Interest, Lagged, Objects, Remake, Subscription,
+    Change, Clear, Cursor, DamagedObject, Entry, Interest, Lagged, Objects, Remake, Snapshot,
+    Subscription,
 };
 
-/// A resource's state at one revision.
-#[derive(Clone, Debug)]
-pub struct Snapshot {
-    pub objects: Objects,
-    pub revision: i64,
-}
+/// Objects that a list may pass over before its selectors get indexes.
+const MAX_UNINDEXED_MISSES: usize = 256;
 
 struct State {
     objects: Contents,
@@ -46,6 +43,8 @@ pub struct ResourceCache {
     state: RwLock<State>,
     generation: AtomicU64,
     is_retired: AtomicBool,
+    /// Locked for writing while a successor is loaded. Requests wait at it.
+    pub(crate) succession: Arc<tokio::sync::RwLock<()>>,
     /// Keys whose values cannot be read, after the prefix. Each is logged once.
     unreadable: Mutex<BTreeSet<Bytes>>,
     watchers: Arc<Watchers>,
@@ -62,6 +61,7 @@ impl ResourceCache {
             state: RwLock::new(state),
             generation: AtomicU64::new(0),
             is_retired: AtomicBool::new(false),
+            succession: Arc::default(),
             unreadable: Mutex::default(),
             watchers: Arc::default(),
             pending: Pending::default(),
@@ -327,22 +327,37 @@ impl ResourceCache {
     /// The newest state, and the cursor after it. Objects that cannot concern `interest` may be missing.
     pub fn snapshot_and_cursor(&self, at_least: i64, interest: &Interest) -> (Snapshot, Cursor) {
         let state = self.read();
-        let objects = state.objects.of_interest(interest);
-        (Snapshot { objects, revision: state.revision.max(at_least) }, state.ring.end())
+        (state.objects.snapshot(interest, state.revision.max(at_least)), state.ring.end())
     }
 
     /// The state at exactly `revision`, by reverting newer changes; `None` if the ring does not
     /// reach that far back.
     pub fn snapshot_at(&self, revision: i64, interest: &Interest) -> Option<Snapshot> {
         let state = self.read();
-        let mut objects = state.objects.of_interest(interest);
-        for change in state.ring.newer_than(revision)? {
-            match &change.previous {
-                Some(entry) => objects.insert(change.key.clone(), entry.clone()),
-                None => objects.remove(change.key.as_ref()),
-            };
+        let mut snapshot = state.objects.snapshot(interest, revision);
+        for change in state.ring.newer_than(revision)?.filter(|it| interest.covers(&it.key)) {
+            snapshot.revert(change);
         }
-        Some(Snapshot { objects, revision })
+        Some(snapshot)
+    }
+
+    /// Makes the indexes that would have spared a list its misses. No request waits for them.
+    pub fn note_misses(self: &Arc<Self>, interest: &Interest, misses: usize) {
+        if misses <= MAX_UNINDEXED_MISSES || !self.write().objects.add_indexes(interest) {
+            return;
+        }
+        // The task ends with the last object, or with the cache.
+        let cache = Arc::downgrade(self);
+        base::task::spawn(async move {
+            while cache.upgrade().is_some_and(|cache| cache.write().objects.fill_indexes()) {
+                tokio::task::yield_now().await;
+            }
+        });
+    }
+
+    /// Drops the indexes that no list has used for some calls.
+    pub(super) fn age_indexes(&self) {
+        self.write().objects.indexes.age();
     }
 
     /// The objects whose `spec.nodeName` is `node`, if that is a selectable field.
@@ -422,6 +437,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cache::{Attribute, Term};
 
     fn cache(plural: &str) -> ResourceCache {
         let rows = resources::resource::builtin();
@@ -455,7 +471,7 @@ mod tests {
         }
         let names = |objects: Objects| objects.values().map(|it| it.name()).collect::<String>();
         assert_eq!(["", "n", "m"].map(|node| names(cache.on_node(node))), ["", "a", "c"]);
-        let on_n = Interest::Field { at: 0, value: "n".into() };
+        let on_n = Interest::Matching([Term::equals(Attribute::Field(0), "n")].into());
         assert_eq!(names(cache.snapshot_and_cursor(0, &on_n).0.objects), "a");
         assert_eq!(names(cache.snapshot_at(4, &on_n).unwrap().objects), "ab");
     }

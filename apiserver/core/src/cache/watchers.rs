@@ -7,7 +7,7 @@
 //! Rejected: one wake-up for all watchers of a resource. Each then filters every change, which for
 //! kubelets costs nodes times pods.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::Notify;
 
-use super::{Change, Entry};
+use super::routes::Routes;
+use super::{Attribute, Change, Term};
 
 /// The changes that can concern a watcher, in the narrowest form that its selectors allow.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -27,24 +28,37 @@ pub enum Interest {
     Name(Box<str>),
     /// One object, by its key after the resource's prefix.
     Object(Bytes),
-    /// One value of a selectable field, by the field's position in the row.
-    Field {
-        at: usize,
-        value: Box<str>,
-    },
+    /// Objects for which all of these terms hold. There is at least one term.
+    Matching(Arc<[Term]>),
 }
 
 impl Interest {
+    pub(super) fn terms(&self) -> &[Term] {
+        let Self::Matching(terms) = self else { return &[] };
+        terms
+    }
+
+    /// The only value of an attribute that a term allows.
+    fn exact(&self, attribute: &Attribute<'static>) -> Option<&str> {
+        let term = self.terms().iter().find(|term| term.attribute == *attribute)?;
+        let [value] = term.values.as_slice() else { return None };
+        Some(value)
+    }
+
     /// The node, if the interest is in one value of the field at `node_field`.
     pub(super) fn node(&self, node_field: Option<usize>) -> Option<&str> {
-        let Self::Field { at, value } = self else { return None };
-        (Some(*at) == node_field).then_some(&**value)
+        self.exact(&Attribute::Field(node_field?))
     }
 
     /// False if no change of this key, after the prefix, can concern the watcher.
     pub(super) fn covers(&self, key: &[u8]) -> bool {
         match self {
-            Self::Everything | Self::Field { .. } => true,
+            Self::Everything => true,
+            Self::Matching(_) => {
+                let namespace = self.exact(&Attribute::Namespace).unwrap_or_default();
+                let name = self.exact(&Attribute::Name).unwrap_or_default();
+                key.starts_with(namespace.as_bytes()) && key.ends_with(name.as_bytes())
+            }
             Self::Namespace(namespace) => key.starts_with(namespace.as_bytes()),
             Self::Name(name) => key.ends_with(name.as_bytes()),
             Self::Object(own) => **own == *key,
@@ -95,8 +109,8 @@ impl Mark {
 struct Groups {
     /// By interest, then by the watcher's number.
     marks: HashMap<Interest, HashMap<u64, Arc<Mark>>>,
-    /// Number of watchers for each selectable field that has any.
-    fields: BTreeMap<usize, usize>,
+    /// Finds those of the interests that have terms.
+    routes: Routes,
     next_number: u64,
 }
 
@@ -119,8 +133,10 @@ impl Watchers {
         let mut groups = self.lock();
         let number = groups.next_number;
         groups.next_number += 1;
-        if let Interest::Field { at, .. } = interest {
-            *groups.fields.entry(at).or_default() += 1;
+        if let Interest::Matching(terms) = &interest
+            && !groups.marks.contains_key(&interest)
+        {
+            groups.routes.insert(terms);
         }
         groups.marks.entry(interest.clone()).or_default().insert(number, mark.clone());
         drop(groups);
@@ -140,7 +156,7 @@ impl Watchers {
             let concerned = if states.any(|entry| entry.is_lost()) {
                 groups.marks.keys().cloned().collect()
             } else {
-                interests(change, groups.fields.keys().copied())
+                interests(change, &groups.routes)
             };
             for interest in concerned {
                 let Some(marks) = groups.marks.get(&interest) else { continue };
@@ -160,25 +176,19 @@ impl Watchers {
 
     fn unsubscribe(&self, interest: &Interest, number: u64) {
         let mut groups = self.lock();
-        if let Some(marks) = groups.marks.get_mut(interest) {
-            marks.remove(&number);
-            if marks.is_empty() {
-                groups.marks.remove(interest);
-            }
-        }
-        if let Interest::Field { at, .. } = interest
-            && let Some(count) = groups.fields.get_mut(at)
-        {
-            *count -= 1;
-            if *count == 0 {
-                groups.fields.remove(at);
+        let Some(marks) = groups.marks.get_mut(interest) else { return };
+        marks.remove(&number);
+        if marks.is_empty() {
+            groups.marks.remove(interest);
+            if let Interest::Matching(terms) = interest {
+                groups.routes.remove(terms);
             }
         }
     }
 }
 
-/// All interests that a change can concern, each once. `fields` are those that are watched.
-fn interests(change: &Change, fields: impl Iterator<Item = usize>) -> Vec<Interest> {
+/// All interests that a change can concern.
+fn interests(change: &Change, routes: &Routes) -> Vec<Interest> {
     let (current, previous) = (change.current.as_deref(), change.previous.as_deref());
     let mut found = vec![Interest::Everything, Interest::Object(change.key.clone())];
     let Some(either) = current.or(previous) else { return found };
@@ -186,14 +196,7 @@ fn interests(change: &Change, fields: impl Iterator<Item = usize>) -> Vec<Intere
     if !either.namespace().is_empty() {
         found.push(Interest::Namespace(either.namespace().into()));
     }
-    for at in fields {
-        let value = |entry: Option<&Entry>| entry.map(|it| it.field_at(at).map(Box::<str>::from));
-        let (now, before) = (value(current), value(previous));
-        let changed = if now == before { None } else { before };
-        for value in [now, changed].into_iter().flatten() {
-            found.push(Interest::Field { at, value: value.unwrap_or_default() });
-        }
-    }
+    found.extend(routes.matching(change).into_iter().cloned().map(Interest::Matching));
     found
 }
 
@@ -240,6 +243,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cache::Entry;
 
     /// Position of `spec.nodeName` among the selectable fields of pods.
     fn node_name(row: &resources::resource::Resource) -> usize {
@@ -265,7 +269,8 @@ mod tests {
     #[test]
     fn a_change_wakes_those_whom_it_can_concern() {
         let at = node_name(&pods());
-        let node = |name: &str| Interest::Field { at, value: name.into() };
+        let node =
+            |name: &str| Interest::Matching([Term::equals(Attribute::Field(at), name)].into());
         let interests = [
             Interest::Everything,
             Interest::Namespace("ns".into()),
@@ -301,7 +306,7 @@ mod tests {
         }
         drop(subscriptions);
         let groups = watchers.lock();
-        assert!(groups.marks.is_empty() && groups.fields.is_empty());
+        assert!(groups.marks.is_empty() && groups.routes.is_empty());
     }
 
     #[test]

@@ -1,11 +1,15 @@
 //! The [`Registry`]: its parts, and look-up of resources.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use base::order::Order;
+use imbl::OrdMap;
 use resources::Status;
+use resources::custom_resource::definition::priority;
 use resources::resource::Resource;
 use serde_json::Value;
 use store_contract::{KeyValue, Store};
@@ -24,10 +28,16 @@ use crate::permission::Authorizer;
 /// Maximum time that a request waits for the caches to reach a revision, as upstream.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Maximum time that a request waits for the objects of a changed definition. Then the former one serves it.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Loads of new caches that an interruption of the store's watch may spoil before that is an error.
+const LOAD_ATTEMPTS: usize = 3;
+
 /// Reads and writes objects, for all protocols.
 pub struct Registry {
     served: Arc<ArcSwap<Served>>,
-    /// Locked while the set of resources changes.
+    /// Locked while the set of resources changes, but not while their objects are loaded.
     rows: Mutex<Rows>,
     /// Wakes the keeper of the local APIServices.
     pub rows_changed: Notify,
@@ -46,9 +56,31 @@ pub struct Registry {
 }
 
 /// The served resources.
+#[derive(Clone)]
 struct Rows {
     built_in: Vec<Arc<Resource>>,
-    custom: Vec<Arc<Resource>>,
+    /// By the name of their definition.
+    custom: OrdMap<String, Vec<Arc<Resource>>>,
+}
+
+impl Rows {
+    /// A definition cannot replace a built-in resource.
+    fn is_built_in(&self, custom: &Resource) -> bool {
+        self.built_in.iter().any(|row| row.group == custom.group && row.plural == custom.plural)
+    }
+
+    /// In the order of discovery, which has custom groups by name, and their best version first.
+    fn all(&self) -> Vec<Arc<Resource>> {
+        let mut custom: Vec<_> =
+            self.custom.values().flatten().filter(|row| !self.is_built_in(row)).collect();
+        custom.order_by(|a, b| {
+            if a.group == b.group && a.version != b.version {
+                return (priority(&b.version), &a.plural).cmp(&(priority(&a.version), &b.plural));
+            }
+            (&a.group, &a.plural).cmp(&(&b.group, &b.plural))
+        });
+        self.built_in.iter().chain(custom).cloned().collect()
+    }
 }
 
 impl Registry {
@@ -68,7 +100,7 @@ impl Registry {
         Self {
             admission: admission(&served),
             served: Arc::new(ArcSwap::from_pointee(served)),
-            rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
+            rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: OrdMap::new() }),
             rows_changed: Notify::new(),
             storage: Storage::new(store.clone()),
             reflector: Arc::new(reflector(caches)),
@@ -85,16 +117,31 @@ impl Registry {
     /// Serves these resources from now on, and no others but custom ones. Objects that the store
     /// already has are loaded first; watches of resources that are gone end.
     pub async fn serve(&self, built_in: Vec<Arc<Resource>>) -> Result<(), ReflectorError> {
-        let mut rows = self.rows.lock().await;
-        rows.built_in = built_in;
-        self.change(&rows).await
+        let edit = |rows: &mut Rows| rows.built_in.clone_from(&built_in);
+        let mut rows = self.rows.lock().await.clone();
+        edit(&mut rows);
+        self.change(&rows.all(), &edit).await
     }
 
-    /// The same for custom resources.
-    pub async fn serve_custom(&self, custom: Vec<Arc<Resource>>) -> Result<(), ReflectorError> {
-        let mut rows = self.rows.lock().await;
-        rows.custom = custom;
-        self.change(&rows).await
+    /// The same for the resources of these definitions, by their names; one that is gone has none. Calls for different
+    /// definitions may run at once.
+    pub async fn serve_custom(
+        &self,
+        definitions: &BTreeMap<String, Vec<Arc<Resource>>>,
+    ) -> Result<(), ReflectorError> {
+        let edit = |rows: &mut Rows| {
+            for (name, custom) in definitions {
+                if custom.is_empty() {
+                    rows.custom.remove(name);
+                } else {
+                    rows.custom.insert(name.clone(), custom.clone());
+                }
+            }
+        };
+        let mut rows = self.rows.lock().await.clone();
+        rows.custom.clear();
+        edit(&mut rows);
+        self.change(&rows.all(), &edit).await
     }
 
     pub async fn serve_own_metrics(&self) {
@@ -116,20 +163,74 @@ impl Registry {
         self.served.store(Arc::new(self.served().with_remote(name, remote)));
     }
 
-    async fn change(&self, rows: &Rows) -> Result<(), ReflectorError> {
-        // A definition cannot replace a built-in resource.
-        let is_built_in = |custom: &Resource| {
-            rows.built_in.iter().any(|row| row.group == custom.group && row.plural == custom.plural)
-        };
-        let custom = rows.custom.iter().filter(|row| !is_built_in(row));
-        let rows: Vec<Arc<Resource>> = rows.built_in.iter().chain(custom).cloned().collect();
-        let caches = caches_of(&rows, &self.reflector.caches());
-        let served = self.served().with_rows(rows, &caches);
+    /// Loads the caches that `needed` lack, and then serves the edited rows.
+    async fn change(
+        &self,
+        needed: &[Arc<Resource>],
+        edit: &(dyn Fn(&mut Rows) + Sync),
+    ) -> Result<(), ReflectorError> {
+        let mut attempt = 1;
+        loop {
+            match self.try_change(needed, edit).await {
+                Err(ReflectorError::Interrupted) if attempt < LOAD_ATTEMPTS => attempt += 1,
+                changed => return changed,
+            }
+        }
+    }
+
+    async fn try_change(
+        &self,
+        needed: &[Arc<Resource>],
+        edit: &(dyn Fn(&mut Rows) + Sync),
+    ) -> Result<(), ReflectorError> {
+        let mut new = Caches::new();
+        let mut successions = Vec::new();
+        let present = self.reflector.caches();
+        for (prefix, cache) in caches_of(needed, &present) {
+            match present.get(&prefix) {
+                Some(known) if Arc::ptr_eq(known, &cache) => continue,
+                Some(former) => successions.push(former.succession.clone().write_owned().await),
+                None => {}
+            }
+            new.insert(prefix, cache);
+        }
+        // Or caches that are retired meanwhile would stay in memory.
+        drop(present);
+        let loaded = self.reflector.load_caches(new).await?;
+
+        let mut rows = self.rows.lock().await;
+        let mut edited = rows.clone();
+        edit(&mut edited);
+        let mut filled = Caches::clone(&self.reflector.caches());
+        filled.extend(loaded.caches.clone());
+        let all = edited.all();
+        let caches = caches_of(&all, &filled);
+        let served = self.served().with_rows(all, &caches);
         let published = self.served.clone();
         let publish = Box::new(move || published.store(Arc::new(served)));
-        self.reflector.replace_caches(caches, publish).await?;
+        self.reflector.replace_caches(caches, loaded, publish).await?;
+        *rows = edited;
+        drop(successions);
         self.rows_changed.notify_one();
         Ok(())
+    }
+
+    /// As `kind`, but waits while the objects of a changed definition are loaded. The former schema would prune the
+    /// fields that the client has just defined.
+    pub async fn current_kind(
+        &self,
+        group: &str,
+        version: &str,
+        plural: &str,
+    ) -> Option<Arc<Kind>> {
+        let known = self.kind(group, version, plural);
+        if known.as_ref().is_some_and(|kind| kind.row.custom.is_none()) {
+            return known;
+        }
+        // The change may add the version.
+        let former = known.or_else(|| self.resource(group, plural))?;
+        let _ = tokio::time::timeout(SUCCESSOR_TIMEOUT, former.cache.succession.read()).await;
+        self.kind(group, version, plural)
     }
 
     /// The current set of resources.

@@ -61,7 +61,9 @@ impl Served {
             namesakes.retain(|other| !is_at(other, &row.group, &row.version));
             namesakes.push(kind);
         }
-        Self { kinds, rows, ..self.copied() }
+        let remotes = self.remotes.clone();
+        let has_own_metrics = self.has_own_metrics;
+        Self { kinds, rows, remotes, has_own_metrics, ..Self::at(self.address.clone()) }
     }
 
     /// The set with or without the aggregated API of an APIService.

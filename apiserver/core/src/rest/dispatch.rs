@@ -46,7 +46,8 @@ async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let earlier_warnings = warnings.len();
     let mut restarts = 0;
     loop {
-        let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else {
+        let Some(kind) = registry.current_kind(&path.group, &path.version, &path.plural).await
+        else {
             return missing(call);
         };
         let reply = serve_kind(call, &kind, warnings).await;

@@ -1,6 +1,5 @@
 //! Pages of a list at a given revision: from the cache, or from the store's history.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,7 +8,7 @@ use store_contract::KeyRange;
 
 use super::continue_token::ContinueToken;
 use super::list_options::{ListOptions, ReadAt};
-use crate::cache::{Entry, Snapshot};
+use crate::cache::{Entry, ResourceCache, Snapshot};
 use crate::filter::Filter;
 use crate::registry::{Kind, Registry, refused};
 
@@ -48,22 +47,30 @@ pub async fn read_page(
         return Ok(page);
     };
     // Selectors are about the converted objects.
-    let unlimited = ListOptions { at: options.at.clone(), limit: 0 };
-    let mut all = stored_page(registry, kind, &filter.by_key(), &unlimited).await?;
+    let by_key = filter.by_key();
+    let is_one_read = options.limit == 0 || filter.is_everything();
+    let limit = if is_one_read { options.limit } else { CONVERTED_PAGE };
+    let mut part = ListOptions { at: options.at.clone(), limit };
     let mut selection = Selection::new(filter, options.limit);
-    let mut left = all.entries.len();
-    for entries in all.entries.chunks_mut(CONVERTED_PAGE) {
-        converter.entries(registry, entries.iter_mut().collect()).await?;
-        for entry in entries {
-            let key = kind.suffix(entry.namespace(), entry.name());
-            selection.offer(&key.into(), entry);
+    loop {
+        let mut stored = match stored_page(registry, kind, &by_key, &part).await {
+            // The token of a later part would make the client skip the earlier ones.
+            Err(status) if status.continue_token.is_some() => return Err(expired(&options.at)),
+            read => read?,
+        };
+        converter.entries(registry, stored.entries.iter_mut().collect()).await?;
+        let unread = stored.remaining.unwrap_or(usize::from(stored.next.is_some()));
+        let mut left = stored.entries.len() + unread;
+        for entry in &stored.entries {
+            selection.offer(&kind.suffix(entry.namespace(), entry.name()).into(), entry);
             left -= 1;
             if selection.is_full() {
-                return Ok(selection.page(all.revision, left));
+                return Ok(selection.page(stored.revision, left));
             }
         }
+        let Some(next) = stored.next else { return Ok(selection.page(stored.revision, 0)) };
+        part.at = ReadAt::Continue(ContinueToken::decode(&next)?);
     }
-    Ok(selection.page(all.revision, 0))
 }
 
 async fn stored_page(
@@ -89,14 +96,14 @@ async fn stored_page(
     let Some(revision) = exact else {
         let (newest, _) = kind.cache.snapshot_and_cursor(registry.reflector.revision(), &interest);
         kind.cache.check_not_retired()?;
-        return Ok(page(&newest, filter, options));
+        return Ok(page(&kind.cache, &newest, filter, options));
     };
     registry.wait_for(revision).await?;
     if revision >= registry.reflector.compacted()
         && let Some(snapshot) = kind.cache.snapshot_at(revision, &interest)
     {
         kind.cache.check_not_retired()?;
-        return Ok(page(&snapshot, filter, options));
+        return Ok(page(&kind.cache, &snapshot, filter, options));
     }
     match past_page(registry, kind, filter, options, revision).await {
         Ok(page) => Ok(page),
@@ -167,21 +174,28 @@ fn keys(filter: &Filter, at: &ReadAt) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
     if end.as_ref().is_some_and(|end| start >= *end) { None } else { Some((start, end)) }
 }
 
-/// Selects one page from a snapshot. Pure.
-pub fn page(snapshot: &Snapshot, filter: &Filter, options: &ListOptions) -> Page {
+/// Selects one page from a snapshot that `cache` has taken for the filter's interest.
+pub fn page(
+    cache: &Arc<ResourceCache>,
+    snapshot: &Snapshot,
+    filter: &Filter,
+    options: &ListOptions,
+) -> Page {
     let mut selection = Selection::new(filter, options.limit);
     let Some((start, end)) = keys(filter, &options.at) else {
         return selection.page(snapshot.revision, 0);
     };
-    let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-    let mut walk = snapshot.objects.range::<_, [u8]>((Bound::Included(start.as_slice()), end));
-    while !selection.is_full() {
-        let Some((key, entry)) = walk.next() else { break };
-        selection.offer(key, entry);
-    }
-    // With selectors the number is not shown, and one more object is as good as all.
-    let counted = if filter.is_everything() { usize::MAX } else { 1 };
-    let left = if selection.is_full() { walk.take(counted).count() } else { 0 };
+    let end = end.as_deref();
+    let found = snapshot.search(&start, end, options.limit, &|entry| filter.matches(entry));
+    cache.note_misses(&filter.interest(), found.misses);
+    let left = match &found.stopped_at {
+        Some(last) if filter.is_everything() => snapshot.count_after(last, end),
+        // With selectors the number is not shown, and one more object is as good as all.
+        Some(last) => usize::from(snapshot.has_after(last, end)),
+        None => 0,
+    };
+    selection.entries = found.entries;
+    selection.last = found.stopped_at.unwrap_or_default();
     selection.page(snapshot.revision, left)
 }
 
@@ -247,7 +261,7 @@ mod tests {
             let entry = Entry::read(&row, &encode(&object).into(), 0).unwrap();
             (Bytes::from(key.to_string()), Arc::new(entry))
         });
-        (row.clone(), Snapshot { objects: objects.collect(), revision: 9 })
+        (row.clone(), Snapshot::new(objects.collect(), 9))
     }
 
     /// Names of a page, the start of the next one, and what remains.
@@ -258,7 +272,8 @@ mod tests {
         let filter = Filter::new(&row, &row, namespace, &Query::parse(Some(selectors))).unwrap();
         let token = |start: &str| ContinueToken { revision: 9, start: start.to_owned() };
         let at = start.map_or(ReadAt::Latest, |start| ReadAt::Continue(token(start)));
-        let page = page(&snapshot, &filter, &ListOptions { at, limit });
+        let cache = Arc::new(ResourceCache::new(row));
+        let page = page(&cache, &snapshot, &filter, &ListOptions { at, limit });
         let names =
             page.entries.iter().map(|entry| format!("{}/{}", entry.namespace(), entry.name()));
         let next = page.next.map(|token| ContinueToken::decode(&token).unwrap().start);

@@ -124,7 +124,7 @@ async fn begin(
         (snapshot, (cursor, false))
     });
     let initial = if start.initial_events {
-        page(&snapshot, filter, &ListOptions { at: ReadAt::Any, limit: 0 }).entries
+        page(&kind.cache, &snapshot, filter, &ListOptions { at: ReadAt::Any, limit: 0 }).entries
     } else {
         Vec::new()
     };
