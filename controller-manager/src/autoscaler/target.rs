@@ -13,7 +13,8 @@ use crate::objects::{Light, Scale};
 
 /// The kind that a reference names.
 pub async fn kind_of(client: &Client, reference: &Reference) -> Result<Arc<Kind>> {
-    Kinds::discover(client).await?.require(&reference.api_version, &reference.kind)
+    let kinds = Kinds::discover_referenced(client, &reference.api_version).await?;
+    kinds.require(&reference.api_version, &reference.kind)
 }
 
 /// User's text as one path segment or query value.

@@ -50,10 +50,11 @@ async fn read(api: &Session, owner: &OwnerReference, namespace: &str) -> Result<
             let path = format!("/apis/apps/v1/namespaces/{namespace}/{}s", kind.to_lowercase());
             Collection::new(&api.client, path, kind)
         }
-        (api_version, kind) => match Kinds::discover(&api.client).await?.find(api_version, kind) {
-            Some(kind) => kind.objects(&api.client, namespace),
-            None => return Ok(None),
-        },
+        (api_version, kind) => {
+            let kinds = Kinds::discover_referenced(&api.client, api_version).await?;
+            let Some(kind) = kinds.find(api_version, kind) else { return Ok(None) };
+            kind.objects(&api.client, namespace)
+        }
     };
     found(objects.read(&format!("{}/scale", owner.name)).await)
 }

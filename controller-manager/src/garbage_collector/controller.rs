@@ -1,5 +1,6 @@
 //! The garbage collector's loop: one monitor per resource kind, and the workers.
 
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -11,9 +12,11 @@ use kube::Client;
 use objects::Identity;
 use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::collect::Collector;
+use super::definitions::{Effect, Source, effect};
 use super::graph::{Graph, Work};
 use super::monitor::follow;
 use crate::context::Context;
@@ -34,13 +37,19 @@ const LIST_STALL: Duration = Duration::from_secs(30);
 /// Least interval between two discoveries.
 const RETRY: Duration = Duration::from_millis(200);
 
+/// Longest time for reading changed definitions one by one, after which a discovery takes over. The first list of a
+/// kind may hang in its conversion webhook.
+const DEFINITIONS_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// State shared by monitors and workers.
 pub struct Shared {
     graph: Mutex<Graph>,
     kinds: Mutex<Arc<Kinds>>,
     pub queue: WorkQueue<Work>,
     /// Signals a change of a CustomResourceDefinition or an APIService.
-    pub kinds_changed: Notify,
+    kinds_changed: Notify,
+    /// The objects of those changes.
+    changed: Mutex<HashSet<Source>>,
     /// Signals that a list has got further than all earlier ones of its kind.
     pub list_advanced: Notify,
     deleted_definitions: Mutex<VecDeque<String>>,
@@ -54,6 +63,11 @@ impl Shared {
     /// Names of the CustomResourceDefinitions deleted last, newest first.
     pub fn deleted_definitions(&self) -> MutexGuard<'_, VecDeque<String>> {
         lock(&self.deleted_definitions)
+    }
+
+    pub fn note_changed(&self, source: Source) {
+        lock(&self.changed).insert(source);
+        self.kinds_changed.notify_one();
     }
 
     pub fn kinds(&self) -> Arc<Kinds> {
@@ -70,6 +84,7 @@ pub async fn run(context: Context) {
         kinds: Mutex::new(Arc::new(kinds)),
         queue: WorkQueue::on(&context.clock),
         kinds_changed: Notify::new(),
+        changed: Mutex::default(),
         list_advanced: Notify::new(),
         deleted_definitions: Mutex::default(),
     });
@@ -100,13 +115,19 @@ pub async fn run(context: Context) {
     let workers = work(&context, &shared.queue, WORKERS, &collect);
     let refresh = async {
         let mut pause = context.timings.discovery_interval;
+        let mut discovered = Instant::now();
         loop {
-            // Discovery may lag behind a definition, so it is read again at growing intervals.
-            pause = match tokio::time::timeout(pause, shared.kinds_changed.notified()).await {
-                Ok(()) => RETRY,
-                Err(_) => pause.saturating_mul(4).min(context.timings.discovery_interval),
-            };
-            monitors.refresh().await;
+            let rest = pause.saturating_sub(discovered.elapsed());
+            let _ = tokio::time::timeout(rest, shared.kinds_changed.notified()).await;
+            let added = tokio::time::timeout(DEFINITIONS_TIMEOUT, monitors.add_defined()).await;
+            let is_current = added.unwrap_or(false);
+            if !is_current || discovered.elapsed() >= pause {
+                monitors.refresh().await;
+                discovered = Instant::now();
+                // Discovery may lag behind a definition, so it is read again at growing intervals.
+                let grown = pause.saturating_mul(4).min(context.timings.discovery_interval);
+                pause = if is_current { grown } else { 2 * RETRY };
+            }
             tokio::time::sleep(RETRY).await;
         }
     };
@@ -137,6 +158,24 @@ struct Monitors {
 }
 
 impl Monitors {
+    /// Adds the kinds of new definitions. Returns false if a change needs a discovery.
+    async fn add_defined(&mut self) -> bool {
+        let changed = std::mem::take(&mut *lock(&self.shared.changed));
+        for source in changed {
+            let known = self.shared.kinds();
+            match effect(&self.client, &source, &known).await {
+                Ok(Effect::None) => {}
+                Ok(Effect::Adds(kind)) => {
+                    let kind = Arc::new(kind);
+                    *lock(&self.shared.kinds) = Arc::new(known.with(kind.clone()));
+                    self.start(&kind);
+                }
+                Ok(Effect::Unknown) | Err(_) => return false,
+            }
+        }
+        true
+    }
+
     async fn refresh(&mut self) {
         match Kinds::discover(&self.client).await {
             Ok(kinds) => {
@@ -183,18 +222,17 @@ impl Monitors {
             }
             stays
         });
-        let mut signals = Vec::new();
-        for (key, kind) in wanted {
-            if self.running.contains_key(&key) {
-                continue;
-            }
-            let (synced, signal) = watch::channel(false);
-            let monitor = follow(self.client.clone(), kind.clone(), self.shared.clone(), synced);
-            let task = base::task::spawn_in(&mut self.tasks, monitor.in_current_span());
-            self.running.insert(key, (kind.clone(), task));
-            signals.push(signal);
-        }
-        signals
+        wanted.into_values().filter_map(|kind| self.start(kind)).collect()
+    }
+
+    /// Starts the monitor of a kind, unless it runs. Returns its `synced` signal.
+    fn start(&mut self, kind: &Arc<Kind>) -> Option<watch::Receiver<bool>> {
+        let Entry::Vacant(place) = self.running.entry(Self::key(kind)) else { return None };
+        let (synced, signal) = watch::channel(false);
+        let monitor = follow(self.client.clone(), kind.clone(), self.shared.clone(), synced);
+        let task = base::task::spawn_in(&mut self.tasks, monitor.in_current_span());
+        place.insert((kind.clone(), task));
+        Some(signal)
     }
 
     fn key(kind: &Kind) -> String {

@@ -17,6 +17,7 @@
 mod collect;
 mod controller;
 mod decide;
+mod definitions;
 mod graph;
 mod monitor;
 

@@ -8,6 +8,7 @@ use kube::Client;
 use tokio::sync::watch;
 
 use super::controller::Shared;
+use super::definitions::Source;
 use super::graph::Uid;
 use crate::kit::dynamic::{Item, Kind, MAX_RETIRED};
 
@@ -21,7 +22,8 @@ pub async fn follow(
     let api_version: Arc<str> = kind.resource.api_version.as_str().into();
     let name: Arc<str> = kind.resource.kind.as_str().into();
     let (mut listed, mut longest_list) = (HashSet::<Uid>::new(), 0);
-    let defines_kinds = matches!(&*name, "CustomResourceDefinition" | "APIService");
+    let defines_kinds =
+        matches!(&*kind.resource.group, "apiextensions.k8s.io" | "apiregistration.k8s.io");
     let is_definition = kind.resource.group == "apiextensions.k8s.io";
     let watch = kind.watch(&client, move |event| {
         if is_definition && let Event::Deleted(item) = &event {
@@ -29,8 +31,9 @@ pub async fn follow(
             deleted.push_front(item.metadata.name.clone().unwrap_or_default());
             deleted.truncate(MAX_RETIRED);
         }
-        if defines_kinds && matches!(event, Event::Changed(_) | Event::Deleted(_)) {
-            shared.kinds_changed.notify_one();
+        if defines_kinds && let Event::Changed(item) | Event::Deleted(item) = &event {
+            let source = if is_definition { Source::Definition } else { Source::ApiService };
+            shared.note_changed(source(item.metadata.name.clone().unwrap_or_default()));
         }
         let work = match event {
             Event::ListStarted => return listed.clear(),

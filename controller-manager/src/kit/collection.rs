@@ -64,12 +64,12 @@ impl Collection {
         params: ListParams,
         visit: impl FnMut(T) + Send,
     ) -> Result<()> {
-        self.pages(Request::list, params, visit).await
+        self.pages(Request::list, params, visit).await.map(drop)
     }
 
     /// As `for_each`, with only their metadata.
     pub async fn for_each_item(&self, visit: impl FnMut(Item) + Send) -> Result<()> {
-        self.pages(Request::list_metadata, ListParams::default(), visit).await
+        self.pages(Request::list_metadata, ListParams::default(), visit).await.map(drop)
     }
 
     pub async fn list<T: DeserializeOwned + Send>(&self) -> Result<Vec<T>> {
@@ -90,15 +90,16 @@ impl Collection {
         Ok(self.send::<Envelope>("list", "objects", request).await?.metadata.resource_version)
     }
 
-    async fn pages<T: DeserializeOwned>(
+    /// Calls `visit` for each object of a consistent list, and returns the list's resourceVersion.
+    pub async fn pages<T: DeserializeOwned>(
         &self,
         form: list::Form,
         params: ListParams,
         mut visit: impl FnMut(T) + Send,
-    ) -> Result<()> {
+    ) -> Result<Option<String>> {
         let mut parse = |json: &str| serde_json::from_str::<T>(json).map(&mut visit);
         let listed = list::for_each(&self.client, &self.requests, form, params, &mut parse).await;
-        listed.map(drop).map_err(|error| self.failed("list", "objects", error))
+        listed.map_err(|error| self.failed("list", "objects", error))
     }
 
     /// Returns the object as the server stored it.

@@ -1,6 +1,7 @@
 //! Objects of any kind: the kinds that the server has, and their objects as metadata.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use base::order::Order;
@@ -8,7 +9,7 @@ use client::cache::{self, Event};
 use client::light::light_metadata;
 use futures::future::BoxFuture;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::core::{ApiResource, DynamicResourceScope};
+use kube::core::{ApiResource, DynamicResourceScope, Version};
 use kube::discovery::{Discovery, Scope, verbs};
 use kube::{Api, Client, Resource};
 use serde::{Deserialize, Deserializer};
@@ -18,6 +19,10 @@ use crate::error::{Error, Result};
 
 /// Number of kinds that are remembered after the server has stopped serving them.
 pub const MAX_RETIRED: usize = 1024;
+
+/// The verbs that garbage collection needs. Every custom resource has them.
+pub const COLLECTION_VERBS: [&str; 5] =
+    [verbs::DELETE, verbs::LIST, verbs::WATCH, verbs::GET, verbs::PATCH];
 
 /// An object reduced to the metadata that decisions about its deletion need. Requests only metadata
 /// from the server.
@@ -75,7 +80,7 @@ impl Item {
 pub struct Kind {
     pub resource: ApiResource,
     pub namespaced: bool,
-    operations: Vec<String>,
+    pub operations: Vec<String>,
 }
 
 impl Kind {
@@ -85,9 +90,7 @@ impl Kind {
 
     /// True if its objects can be watched and deleted.
     pub fn is_collectable(&self) -> bool {
-        [verbs::DELETE, verbs::LIST, verbs::WATCH, verbs::GET, verbs::PATCH]
-            .iter()
-            .all(|operation| self.supports(operation))
+        COLLECTION_VERBS.iter().all(|operation| self.supports(operation))
     }
 
     /// Resource and group: `pods` or `deployments.apps`.
@@ -146,6 +149,23 @@ impl Kinds {
         Ok(Self { served: kinds, retired: Vec::new() })
     }
 
+    /// Keeps the most stable version of each resource.
+    pub fn from_versions(mut kinds: Vec<Kind>) -> Self {
+        kinds.order_by_key(|kind| {
+            (kind.group_resource(), Reverse(Version::parse(&kind.resource.version).priority()))
+        });
+        kinds.dedup_by_key(|kind| kind.group_resource());
+        Self { served: kinds.into_iter().map(Arc::new).collect(), retired: Vec::new() }
+    }
+
+    /// These kinds, and one that is not among them.
+    pub fn with(&self, kind: Arc<Kind>) -> Self {
+        let new = &kind.resource;
+        let mut retired = self.retired.clone();
+        retired.retain(|old| old.resource.group != new.group || old.resource.kind != new.kind);
+        Self { served: self.iter().cloned().chain([kind]).collect(), retired }
+    }
+
     /// Remembers the kinds of an earlier discovery that are no longer served.
     pub fn succeeding(self, earlier: &Self) -> Self {
         let gone = earlier
@@ -178,7 +198,12 @@ impl Kinds {
     }
 }
 
+/// The group and the version.
+pub(super) fn split_api_version(api_version: &str) -> (&str, &str) {
+    api_version.split_once('/').unwrap_or(("", api_version))
+}
+
 fn find<'a>(kinds: &'a [Arc<Kind>], api_version: &str, kind: &str) -> Option<&'a Arc<Kind>> {
-    let group = api_version.split_once('/').map_or("", |(group, _)| group);
+    let (group, _) = split_api_version(api_version);
     kinds.iter().find(|known| known.resource.group == group && known.resource.kind == kind)
 }

@@ -18,6 +18,7 @@ mod caches;
 mod collection;
 mod condition;
 mod controller;
+mod discovery;
 pub mod dynamic;
 pub mod json;
 mod memory;

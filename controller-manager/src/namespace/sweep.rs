@@ -13,7 +13,7 @@ use crate::kit::dynamic::{Item, Kind, Kinds};
 /// because Pods may need them for an orderly shutdown.
 pub async fn sweep(client: &Client, namespace: &str) -> SweepResult {
     let mut result = SweepResult::default();
-    let kinds = match Kinds::discover(client).await {
+    let kinds = match Kinds::discover_occupied(client, namespace).await {
         Ok(kinds) => kinds,
         Err(error) => {
             result.discovery_errors.push(error.message());
