@@ -7,6 +7,7 @@ mod deployment;
 mod endpoints;
 mod faults;
 mod garbage;
+mod growth;
 mod harness;
 mod namespace;
 mod node;
