@@ -25,9 +25,19 @@ struct Webhook {
 
 impl Webhook {
     async fn answering(response: Value, resources: &[&str]) -> Self {
+        Self::answering_after(|_| {}, response, resources).await
+    }
+
+    /// Calls `act` with each request before it answers.
+    async fn answering_after(
+        act: impl Fn(&Value) + Send + Sync + 'static,
+        response: Value,
+        resources: &[&str],
+    ) -> Self {
         let (tls, requests) = (Tls::new(), Arc::<Mutex<Vec<Value>>>::default());
         let seen = requests.clone();
         let serving = serve(tls.server(), move |_, mut review| {
+            act(&review["request"]);
             review["response"] = response.clone();
             review["response"]["uid"] = review["request"]["uid"].clone();
             seen.lock().unwrap().push(review["request"].take());
@@ -179,6 +189,43 @@ async fn policies_mutate_then_validate_with_parameters() {
     let answer =
         world.patch(&format!("{API}/validatingadmissionpolicies/p"), "merge", &broken).await;
     assert!(answer.refusal(422).1.ends_with("must evaluate to bool but got int"));
+}
+
+#[tokio::test]
+async fn a_create_that_fails_among_others_is_not_charged() {
+    let world = World::new().await;
+    let quotas = "/api/v1/namespaces/default/resourcequotas";
+    world.post(quotas, &json!({"metadata": {"name": "q"}})).await.expect(201);
+    let status = json!({"status": {"hard": {"configmaps": "11"}, "used": {"configmaps": "0"}}});
+    world.patch(&format!("{quotas}/q/status"), "merge", &status).await.expect(200);
+    let objects: Vec<Value> =
+        (0..20).map(|number| json!({"metadata": {"name": format!("c{}", number / 2)}})).collect();
+    let creates = objects.iter().map(|object| world.post(CONFIG_MAPS, object));
+    let answers = futures::future::join_all(creates).await;
+    let count = |code: u16| answers.iter().filter(|answer| answer.code == code).count();
+    assert_eq!([201, 409].map(count), [10, 10]);
+    let quota = world.get(&format!("{quotas}/q")).await.expect(200);
+    assert_eq!(quota["status"]["used"]["configmaps"], "10");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_may_write_the_object_under_review() {
+    const PATH: &str = "/api/v1/namespaces/default/configmaps/a";
+    let world = Arc::new(World::new().await);
+    world.config_map("a", json!({})).await;
+    let server = world.clone();
+    let write = move |request: &Value| {
+        if request["object"]["data"]["webhook"].is_null() {
+            let patch = json!({"data": {"webhook": "1"}});
+            let patched = server.patch(PATH, "merge", &patch);
+            let runtime = tokio::runtime::Handle::current();
+            tokio::task::block_in_place(|| runtime.block_on(patched)).expect(200);
+        }
+    };
+    let webhook = Webhook::answering_after(write, json!({"allowed": true}), &["configmaps"]).await;
+    webhook.register(&world, "validating", "a").await;
+    let patched = world.patch(PATH, "merge", &json!({"data": {"client": "1"}})).await.expect(200);
+    assert_eq!(patched["data"], json!({"client": "1", "key": "value", "webhook": "1"}));
 }
 
 #[tokio::test]

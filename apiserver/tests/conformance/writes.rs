@@ -309,3 +309,18 @@ async fn a_flow_schema_tells_that_its_level_is_gone() {
     world.patch(&format!("{GROUP}/flowschemas/probes"), "merge", &change).await.expect(200);
     while reason().await != "NotFound" {}
 }
+
+#[tokio::test]
+async fn all_writers_of_one_object_succeed_on_two_servers() {
+    const WRITERS: usize = 160;
+    let one = World::new().await;
+    let other = World::over(one.store.clone()).await;
+    one.post(CONFIG_MAPS, &json!({"metadata": {"name": "a"}})).await.expect(201);
+    let path = format!("{CONFIG_MAPS}/a");
+    let write = async |number: usize| {
+        let patch = json!({"data": {format!("k{number}"): ""}});
+        [&one, &other][number % 2].patch(&path, "merge", &patch).await.expect(200);
+    };
+    futures::future::join_all((0..WRITERS).map(|number| Box::pin(write(number)))).await;
+    assert_eq!(one.get(&path).await.expect(200)["data"].as_object().unwrap().len(), WRITERS);
+}
