@@ -40,7 +40,7 @@ pub async fn ensure(
     let created = registry.create(&scope, object.clone(), &mut warnings).await;
     let outcome = match created {
         Err(status) if status.code == 409 && existing == Existing::Replace => registry
-            .replace(&scope, Endpoint::Main, object.clone(), &mut warnings)
+            .replace(&scope, Endpoint::Main, &mut warnings, &mut |_| Ok(object.clone()))
             .await
             .map(|_| ()),
         Err(status) if status.code == 409 => Ok(()),

@@ -45,7 +45,7 @@ pub type Change<'c> = dyn FnMut(&Value, &mut Vec<String>) -> Result<Value, Statu
 pub(super) type Edit<'e> =
     dyn FnMut(Stored<'_>, &mut Vec<String>) -> Result<Edited, Status> + Send + 'e;
 
-/// Makes the object to create, and adds warnings. Called again for each attempt.
+/// Makes the object to write, and adds warnings. Called again for each attempt.
 pub type Source<'s, T> = dyn FnMut(&mut Vec<String>) -> Result<T, Status> + Send + 's;
 
 /// Status of a write that is too large for the store.
@@ -316,14 +316,15 @@ impl Registry {
         })
     }
 
-    /// Replaces an object by the body of a PUT; creates it if the resource allows that.
+    /// Replaces an object by the body of a PUT, which `read` decodes; creates it if the resource allows that.
     pub async fn replace(
         &self,
         scope: &Scope<'_>,
         endpoint: Endpoint,
-        mut object: Value,
         warnings: &mut Vec<String>,
+        read: &mut Source<'_, Value>,
     ) -> Result<Written, Status> {
+        let mut object = read(warnings)?;
         if text(&object, "metadata.name").is_empty() {
             return Err(Status::bad_request(format!(
                 "the name of the object ({} based on URL) was undeterminable: name must be provided",
@@ -331,16 +332,18 @@ impl Registry {
             )));
         }
         match_url(scope, &mut object)?;
-        // Admission can also answer 404, for an object that exists.
-        let mut was_found = false;
+        let mut unused = Some(object);
         let replaced = self
             .modify(scope, endpoint, warnings, &mut |old, _| {
-                was_found = true;
+                let mut object = unused.take().map_or_else(|| read(&mut Vec::new()), Ok)?;
+                match_url(scope, &mut object)?;
                 check_uid(scope, &object, old)?;
-                Ok(object.clone())
+                Ok(object)
             })
             .await;
-        let missing = !was_found && matches!(&replaced, Err(status) if status.code == 404);
+        // Admission can also answer 404, for an object that exists.
+        let Some(object) = unused else { return replaced };
+        let missing = matches!(&replaced, Err(status) if status.code == 404);
         let creates = endpoint == Endpoint::Main
             && scope.kind.row.creates_on_update
             && text(&object, "metadata.resourceVersion").is_empty();

@@ -100,9 +100,9 @@ pub async fn update_at(
     warnings: &mut Vec<String>,
 ) -> Reply {
     let options = WriteOptions::parse(&call.query, "UpdateOptions")?;
-    let object = call.object(kind, &options, warnings)?;
+    let mut read = |notes: &mut Vec<String>| call.object(kind, &options, notes);
     let scope = call.scope(kind, &options);
-    let written = call.state.registry.replace(&scope, endpoint, object, warnings).await?;
+    let written = call.state.registry.replace(&scope, endpoint, warnings, &mut read).await?;
     written_response(call, kind, &written).await
 }
 
