@@ -1,6 +1,9 @@
 //! Starting tasks, blocking on them, and catching their panics.
 
 mod block;
+pub mod handoff;
+#[cfg(test)]
+mod handoff_test;
 mod panic;
 mod spawn;
 
