@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
+use base::task::{BoxFuture, handoff};
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use store_client::{CONNECT_TIMEOUT, Connector, refuses};
@@ -70,6 +71,7 @@ impl Sockets {
     fn channel(&self, connector: Connector, ping_timeout: Duration) -> Channel {
         // A placeholder: the connector knows the addresses.
         let endpoint = Endpoint::from_static("http://peer")
+            .executor(HandoffExecutor)
             .connect_timeout(connector.timeout())
             .http2_keep_alive_interval(self.keep_alive)
             .keep_alive_timeout(ping_timeout)
@@ -77,6 +79,15 @@ impl Sockets {
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW);
         connector.into_channel(&endpoint)
+    }
+}
+
+/// Starts the tasks of a connection so that they can run on the thread of the task that sends.
+struct HandoffExecutor;
+
+impl hyper::rt::Executor<BoxFuture<'static, ()>> for HandoffExecutor {
+    fn execute(&self, work: BoxFuture<'static, ()>) {
+        base::task::spawn(handoff::run(work));
     }
 }
 

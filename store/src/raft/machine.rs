@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use base::task::handoff;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
@@ -19,6 +20,7 @@ use super::entries::command_bytes;
 use super::log::LogStore;
 use super::snapshot_policy::Backlog;
 use super::snapshots::{Builder, Current, Snapshot};
+use super::tuning::is_light;
 use super::types::*;
 use crate::alarm::AlarmKind;
 use crate::auth;
@@ -237,6 +239,16 @@ impl StateMachine {
         {
             std::mem::swap(first, second);
             std::mem::swap(&mut first.log_id, &mut second.log_id);
+        }
+
+        let bytes = batch.iter().map(|entry| entry.command_bytes).sum();
+        if !is_light(batch.len(), bytes) {
+            // The log's thread has the next group to write, and several threads can send the answers.
+            handoff::leave_chain().await;
+            handoff::end_chain();
+        } else if handoff::others_wait() {
+            // Storing the values may block, and no heartbeat may wait for that.
+            handoff::leave_chain().await;
         }
 
         let mut pending = Pending::default();

@@ -1,8 +1,9 @@
-//! openraft's runtime: tokio's, except that its tasks share the harness of [`base::task`].
+//! openraft's runtime: tokio's, except that its tasks share the harness of [`base::task`], and
+//! take part in [`handoff`]s.
 
 use std::time::Duration;
 
-use base::task::{Task, spawn_for_result};
+use base::task::{Task, handoff, spawn_for_result};
 use openraft::impls::TokioRuntime;
 use openraft::{AsyncRuntime, OptionalSend};
 
@@ -27,7 +28,7 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        spawn_for_result(future)
+        spawn_for_result(handoff::run(future))
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

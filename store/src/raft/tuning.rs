@@ -26,6 +26,15 @@ use crate::config::Cluster;
 /// Entries per append batch: enough for 1000 clients with several requests in flight.
 const APPEND_BATCH: u64 = 4096;
 
+/// Limits on a batch of entries or records that one thread takes through all steps.
+const LIGHT_COUNT: usize = 8;
+const LIGHT_BYTES: usize = 128 << 10;
+
+/// True if a batch is too little work to be worth waking another thread.
+pub fn is_light(count: usize, bytes: usize) -> bool {
+    count <= LIGHT_COUNT && bytes <= LIGHT_BYTES
+}
+
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

@@ -1,4 +1,7 @@
 //! The WAL writer thread: group commit of queued records.
+//!
+//! With nothing else to write, the thread goes on to run the tasks that a light group wakes: Raft's
+//! core, the state machine and the connection that answers. It runs none while it writes the log.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,7 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
 use base::metrics::Histogram;
+use base::task::handoff;
 use store_state::failpoint;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::disposal::Disposal;
@@ -21,6 +26,7 @@ use super::{reader, segment};
 use crate::disk::Disk;
 use crate::failure::Failure;
 use crate::raft::entries::Log;
+use crate::raft::tuning::is_light;
 use crate::raft::types::*;
 #[cfg(any(test, feature = "simulation"))]
 use crate::work;
@@ -158,6 +164,7 @@ impl Wal {
             disk_watch: disk_watch.clone(),
             disposal: Disposal::default(),
             failure: None,
+            runtime: Handle::try_current().ok(),
         };
         writer.count_bytes();
         let thread = writer.spawn(queue)?;
@@ -173,6 +180,10 @@ impl Wal {
         } else {
             done
         };
+        if self.disk_watch.busy_for().is_some() || self.jobs.capacity() < QUEUE {
+            // Under load, replication takes its turn behind other requests, and so sends more at once.
+            handoff::end_chain();
+        }
         let message = Message::Write(Job { records, done, upkeep: None });
         if let Err(mpsc::error::SendError(Message::Write(job))) = self.jobs.send(message).await {
             job.done.tell(Err(stopped()));
@@ -309,6 +320,8 @@ struct Writer {
     disk_watch: DiskWatch,
     disposal: Disposal,
     failure: Option<String>,
+    /// The runtime of the tasks that wait for the log, if it was opened within one.
+    runtime: Option<Handle>,
 }
 
 impl Writer {
@@ -316,7 +329,7 @@ impl Writer {
     fn spawn(self, queue: mpsc::Receiver<Message>) -> io::Result<Option<JoinHandle<()>>> {
         #[cfg(any(test, feature = "simulation"))]
         if work::is_in_line() {
-            tokio::spawn(self.run_in_line(queue));
+            tokio::spawn(handoff::run(self.run_in_line(queue)));
             return Ok(None);
         }
         let thread = std::thread::Builder::new().name("store-wal".into());
@@ -379,7 +392,18 @@ impl Writer {
             }
         }
         let result = self.write_group(&group).and_then(|()| self.rotate_if_asked(&group));
-        self.finish(group, result);
+        let records = group.iter().map(|job| job.records.len()).sum();
+        let has_time = running && queue.is_empty() && is_light(records, bytes);
+        // Other jobs may be followed by work on the segments.
+        let only_appends = group.iter().all(|job| matches!(job.done, Done::Flushed(_)));
+        match self.runtime.clone().filter(|_| has_time && only_appends) {
+            Some(runtime) => {
+                // A task that blocks on the values file holds up the log as a stalled write does.
+                let _under_way = self.disk_watch.begin();
+                handoff::lend_thread(&runtime, || self.finish(group, result));
+            }
+            None => self.finish(group, result),
+        }
         running
     }
 

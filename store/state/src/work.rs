@@ -66,6 +66,7 @@ pub async fn blocking_io<T: Send + 'static>(
 /// Runs blocking `work` for a caller that cannot wait otherwise. Its argument is true if the runtime's other
 /// tasks go on meanwhile.
 pub fn in_place<T>(work: impl FnOnce(bool) -> T) -> T {
+    base::task::handoff::end_chain();
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(|| work(true)),
         Ok(_) => work(false),

@@ -71,7 +71,8 @@ pub enum Execution {
     /// In a task each.
     Tasks,
     /// In the connection's task, which sends their responses together. Best for many short requests.
-    /// They must neither keep a processor busy nor upgrade the connection.
+    /// They must neither keep a processor busy nor upgrade the connection. The task takes part in
+    /// [handoffs](base::task::handoff).
     Connection,
 }
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use axum::body::Body;
+use base::task::{handoff, spawn_in};
 use futures::stream::{FuturesUnordered, StreamExt};
 use futures::{FutureExt, future::BoxFuture};
 use http::header::CONNECTION;
@@ -22,7 +23,7 @@ use crate::activity::{Activity, RunningBody};
 use crate::budget::{Room, Slot};
 use crate::connection::{ConnectionTask, Corked, PrefaceStream, Requests};
 use crate::heads::{Meter, Metered};
-use crate::limits::{Keepalive, Limits};
+use crate::limits::{Execution, Keepalive, Limits};
 use crate::listener::{Listener, Stream};
 use crate::log_limit::LogLimit;
 use crate::security::{Client, Secured, Security};
@@ -84,7 +85,7 @@ async fn accept_until_stopped(server: Arc<Server>, listener: Listener, room: Roo
                 let Some(slot) = stop.run_until_cancelled(room.take()).await else { break };
                 let head_timeout = limits.head_timeout(room.free(), possible);
                 let server = Arc::clone(&server);
-                base::task::spawn_in(&mut connections, async move {
+                let serving = async move {
                     let asked = Arc::new(Notify::new());
                     let displaced = Arc::new(Notify::new());
                     let meter = Meter::new(server.limits.head_bytes as usize, displaced.clone());
@@ -94,7 +95,11 @@ async fn accept_until_stopped(server: Arc<Server>, listener: Listener, room: Roo
                         () = server.connection(stream, address, head_timeout, asked.clone(), meter) => {}
                         () = evicted(&slot, &asked) => {}
                     }
-                });
+                };
+                match limits.execution {
+                    Execution::Tasks => spawn_in(&mut connections, serving),
+                    Execution::Connection => spawn_in(&mut connections, handoff::run(serving)),
+                };
             }
             Err(error) => {
                 if let Some(suppressed) = LOG_LIMIT.allows(&format!("{} {error}", server.name)) {
