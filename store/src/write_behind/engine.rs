@@ -33,6 +33,9 @@ const LOCK_PAUSE: Duration = Duration::from_millis(2);
 /// The file with the checksum of all leaves.
 const SEAL: &str = "seal";
 
+/// Size of the reads for that checksum.
+const READ_BYTES: usize = 128 << 10;
+
 /// True if `dir` has the sealed leaves, one snapshot of sled's, and a log. Without a log sled deletes the snapshot.
 pub(super) fn is_complete(dir: &Path) -> bool {
     let names = base::file::list(&dir.join("metadata")).unwrap_or_default();
@@ -49,7 +52,8 @@ pub(super) fn is_complete(dir: &Path) -> bool {
 fn sum_of_leaves(dir: &Path) -> io::Result<[u8; 4]> {
     let (slabs, mut sum) = (dir.join("slabs"), crc32c::Crc32cWriter::new(io::sink()));
     for name in base::file::list(&slabs)? {
-        io::copy(&mut File::open(slabs.join(name))?, &mut sum)?;
+        let slab = File::open(slabs.join(name))?;
+        io::copy(&mut io::BufReader::with_capacity(READ_BYTES, slab), &mut sum)?;
     }
     Ok(sum.crc32c().to_le_bytes())
 }
