@@ -12,8 +12,11 @@ const PAGE_BYTES: usize = 4096;
 /// for many groups at once.
 const AHEAD_GROUPS: usize = 32;
 
-/// Limit on the zeros ahead. Groups of this size need none.
+/// Limit on the zeros ahead.
 const AHEAD_BYTES: usize = 128 << 10;
+
+/// Groups of this size get no zeros ahead, which would double their bytes to spare at most two commits of the journal.
+const LARGE_GROUP_BYTES: usize = AHEAD_BYTES / 2;
 
 /// Write position of the next record.
 #[derive(Debug)]
@@ -38,7 +41,7 @@ impl Position {
             return Ok(());
         }
         self.written = self.offset;
-        if group.len() >= AHEAD_BYTES {
+        if group.len() >= LARGE_GROUP_BYTES {
             return Ok(());
         }
         let ahead = (AHEAD_GROUPS * group.len()).min(AHEAD_BYTES);
@@ -76,14 +79,14 @@ mod tests {
 
     #[test]
     fn zeros_are_written_by_the_page_and_follow_the_size_of_the_group() {
-        const LENGTH: usize = 200_000;
+        const LENGTH: usize = 150_000;
         // The size of a group, and the end of the zeros after it.
         let cases = [
             (100, 4096),
             (700, 24_576),
             (8192, 139_264),
-            (100_000, LENGTH),
-            (AHEAD_BYTES, AHEAD_BYTES),
+            (60_000, LENGTH),
+            (LARGE_GROUP_BYTES, LARGE_GROUP_BYTES),
         ];
         for (size, end) in cases {
             let writes = Writes::default();
