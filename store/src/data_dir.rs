@@ -12,6 +12,7 @@
 //!  reserve.0, .1  empty space that the log gets when the disk is full
 //!  sled/          applied state, disposable: the file `values`, and sled's `index/` of it. Releases
 //!                 that have sled itself here wipe both
+//!  sled/summary   left by a clean stop for the next start; earlier releases remove it
 //!  restoring/     a restore in progress, or an interrupted one
 //!  damaged-N/     the files that a salvage has replaced; never read
 //! ```
@@ -186,6 +187,10 @@ impl DataDir {
 
     pub fn values(&self) -> PathBuf {
         self.sled().join("values")
+    }
+
+    pub fn summary(&self) -> PathBuf {
+        self.sled().join("summary")
     }
 
     /// Unlocks the directory for another process.

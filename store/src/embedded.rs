@@ -15,7 +15,7 @@ mod read;
 mod tasks;
 
 use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use base::metrics::Histogram;
@@ -102,6 +102,8 @@ pub(crate) struct OnDisk {
     reserve: Option<Arc<Reserve>>,
     /// The writer of the write-behind database; unset if work is done in line.
     pub(crate) write_behind: OnceLock<BackgroundWriter>,
+    /// Starts that have relied on a summary since a start or a scrub last found the files whole.
+    pub(crate) unchecked_starts: AtomicU32,
 }
 
 impl std::fmt::Debug for Embedded {
@@ -150,9 +152,14 @@ impl Embedded {
             }
             self.published.hub.close();
             if let Some(disk) = &self.disk {
-                disk.wal.stop().await;
+                let outline = disk.wal.stop().await;
                 if let Some(write_behind) = disk.write_behind.get() {
                     write_behind.stop().await;
+                }
+                if let Some(outline) = outline
+                    && let Err(error) = self.leave_summary(disk, outline).await
+                {
+                    tracing::debug!(%error, "no summary is left; the next start checks all files");
                 }
                 disk.dir.release();
             }

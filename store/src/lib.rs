@@ -34,6 +34,7 @@ pub mod server;
 pub mod simulation;
 pub mod snapshot;
 mod start;
+mod summary;
 mod tracked;
 mod wal;
 mod write_behind;
@@ -73,6 +74,8 @@ mod prefixed_test;
 mod restart_test;
 #[cfg(test)]
 mod scratch;
+#[cfg(test)]
+mod summary_test;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]

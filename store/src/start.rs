@@ -12,25 +12,32 @@ use crate::raft::log::LogStore;
 use crate::raft::machine::Start;
 use crate::raft::types::log_id;
 use crate::snapshot::{Meta, SnapshotDir, SnapshotError, check, load};
-use crate::work;
+use crate::summary::Summary;
 use crate::write_behind::{self, BackgroundWriter, Database, Mailbox};
+use crate::{wal, work};
 
 /// Reads the initial state (`None`: there is none yet), and starts the write-behind thread.
 ///
 /// The log must continue from the initial state. A database that does not fit the log is not used;
 /// a snapshot that does not fit is an error. So is a damaged snapshot, used or not: without it the
-/// log is incomplete, and the database is disposable.
+/// log is incomplete, and the database is disposable. With a `summary` that the database reaches, the
+/// search for damage is left to the scrub.
 pub(crate) fn prepare(
     disk: &OnDisk,
     log: &LogStore,
     published: &Published,
     tuning: WriteBehind,
+    summary: Option<Summary>,
 ) -> Result<Option<Start>, OpenError> {
     let newest = snapshot(&disk.dir, &disk.snapshots, log.purged_index())?;
     let reaches = newest.as_ref().and_then(|(_, meta)| meta.last_log);
-    // Before the database is touched, which a salvage needs if the snapshot is damaged.
-    if let Some((path, _)) = newest.as_ref().filter(|_| disk.dir.index().exists()) {
-        check(path)?;
+    // Before the database is removed, which a salvage needs if the snapshot is damaged.
+    let check_snapshot = || match newest.as_ref().filter(|_| disk.dir.index().exists()) {
+        Some((path, _)) => check(path).map(drop),
+        None => Ok(()),
+    };
+    if summary.is_none() {
+        check_snapshot()?;
     }
     let (dir, values) = (&disk.dir, &published.values);
     // Earlier releases had all values in a database here.
@@ -38,7 +45,22 @@ pub(crate) fn prepare(
         tracing::warn!(%error, "cannot remove the former files in {}", dir.sled().display());
     }
     let mut database = Database::new(dir.index(), dir.identity, values.clone());
-    let held = database.read(|meta| meta.last_log >= reaches && continues(log, reaches, meta));
+    let fits = |meta: &Meta| meta.last_log >= reaches && continues(log, reaches, meta);
+    let held = match summary {
+        None => database.read(fits),
+        Some(summary) => {
+            let held = database.try_read(summary.fingerprints(dir), fits);
+            if held.as_ref().is_none_or(|(meta, _)| meta.log_index() < summary.head.applied.index) {
+                let checked = wal::check(&dir.wal(), &dir.wal_mark()).map_err(OpenError::from);
+                // An open value file would clear the values that a failed start drops.
+                checked.and_then(|_| Ok(check_snapshot()?)).inspect_err(|_| values.close())?;
+            }
+            if held.is_none() {
+                database.discard();
+            }
+            held
+        }
+    };
     values.free_the_rest();
     let written = held.as_ref().map(|(meta, state)| (meta.log_index(), state));
     let mailbox = Mailbox::new(tuning, written);

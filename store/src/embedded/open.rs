@@ -36,6 +36,7 @@ use crate::raft::types::TypeConfig;
 use crate::repair;
 use crate::snapshot::SnapshotDir;
 use crate::start;
+use crate::summary::{self, Summary};
 use crate::values::{DiskRoom, Values};
 use crate::{salvage, wal, work};
 
@@ -92,15 +93,15 @@ impl Embedded {
         let known = config.data_dir.as_deref().is_some_and(DataDir::is_known);
         let plan = if known { None } else { Some(membership::plan(&config, &*network).await?) };
         let planned = plan.as_ref().map(|plan| plan.identity);
-        let (identity, log, disk) = match &config.data_dir {
+        let (identity, log, disk, summary) = match &config.data_dir {
             None => {
                 let identity = planned.expect("a member without files always starts anew");
-                (identity, LogStore::default(), None)
+                (identity, LogStore::default(), None, None)
             }
             Some(path) => {
                 let choose = || planned.unwrap_or_else(new_identity);
-                let (log, disk) = open_files(path, &config, &failed, choose)?;
-                (disk.dir.identity, log, Some(disk))
+                let (log, disk, summary) = open_files(path, &config, &failed, choose)?;
+                (disk.dir.identity, log, Some(disk), summary)
             }
         };
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
@@ -118,7 +119,7 @@ impl Embedded {
                     published.space.keep_reserve(Arc::clone(reserve), known);
                 }
                 let home = disk.snapshots.clone();
-                let start = start::prepare(disk, &log, &published, config.write_behind)?;
+                let start = start::prepare(disk, &log, &published, config.write_behind, summary)?;
                 if config.cluster.force_new {
                     force_new(&log, start.as_ref(), identity, &config).await?;
                 }
@@ -194,7 +195,7 @@ fn open_files(
     config: &Config,
     failed: &watch::Sender<Option<Failure>>,
     choose: impl FnOnce() -> Identity,
-) -> Result<(LogStore, OnDisk), OpenError> {
+) -> Result<(LogStore, OnDisk, Option<Summary>), OpenError> {
     let dir = DataDir::open(&*config.disk, path, config.wal_dir.as_deref(), choose)?;
     let reserve = Reserve::open(&config.disk, &dir, config.wal_segment_bytes).map(Arc::new);
     let log_disk: Arc<dyn Disk> = match reserve.clone() {
@@ -209,10 +210,19 @@ fn open_files(
         mark: dir.wal_mark(),
         failed: failed.clone(),
     };
-    let recovered = wal::recover(&dir.wal(), options)?;
+    let (recovered, summary) = summary::open_log(&dir, options)?;
     let log = LogStore::recovered(recovered.log, recovered.wal.clone());
     let snapshots = SnapshotDir::on(Arc::clone(&config.disk), dir.snapshots());
-    Ok((log, OnDisk { dir, snapshots, wal: recovered.wal, reserve, write_behind: OnceLock::new() }))
+    let unchecked_starts = summary.as_ref().map_or(0, |summary| summary.head.unchecked_starts);
+    let disk = OnDisk {
+        dir,
+        snapshots,
+        wal: recovered.wal,
+        reserve,
+        write_behind: OnceLock::new(),
+        unchecked_starts: unchecked_starts.into(),
+    };
+    Ok((log, disk, summary))
 }
 
 async fn force_new(

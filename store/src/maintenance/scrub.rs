@@ -1,13 +1,14 @@
 //! The scrub: a slow pass over a member's files that finds damage in data that nobody reads.
 //!
 //! Values come first, because the intact parts of a damaged log or snapshot may be needed to repair
-//! them. A damaged snapshot or log would stop the next start, so it is then replaced from the state,
+//! them. A damaged snapshot or log would stop a start after a crash, so it is replaced from the state,
 //! and another pass checks the result.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -106,7 +107,11 @@ impl Embedded {
                 tracing::warn!(%error, "the log is not replaced yet; do not restart this member");
             }
         }
-        Ok(in_snapshot.is_some() || in_log.is_some())
+        let was_damaged = in_snapshot.is_some() || in_log.is_some();
+        if !was_damaged {
+            disk.unchecked_starts.store(0, Ordering::Relaxed);
+        }
+        Ok(was_damaged)
     }
 
     /// Repeats the blocking `step`, which returns the position to go on from, with pauses.

@@ -63,6 +63,19 @@ impl Log {
         Self { share, ..Self::default() }
     }
 
+    /// A log whose entries are all `applied`, and only in the WAL. None of them is ever truncated, so
+    /// only their last `membership` matters.
+    pub fn in_wal(
+        index: Index,
+        applied: Range<u64>,
+        membership: &StoredMembership,
+        share: usize,
+    ) -> Self {
+        let at = membership.log_id().map(|id| id.index).filter(|at| applied.contains(at));
+        let memberships = at.map(|at| (at, membership.membership().clone())).into_iter().collect();
+        Self { index, evicted: applied, memberships, ..Self::within(share) }
+    }
+
     /// Indexes of all entries. An empty log has the index of the next one as both ends.
     pub fn indexes(&self) -> Range<u64> {
         let in_memory = self.first_in_memory();

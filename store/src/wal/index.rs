@@ -8,6 +8,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use serde::{Deserialize, Serialize};
+
 use super::record::Record;
 use crate::raft::types::{LogId, log_id, term_of};
 
@@ -15,7 +17,7 @@ use crate::raft::types::{LogId, log_id, term_of};
 const RUN_BYTES: usize = 64 << 10;
 
 /// Bytes of one segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Span {
     pub(super) sequence: u64,
     pub(super) salt: u64,
@@ -30,7 +32,7 @@ impl Span {
 }
 
 /// The entries `first..=last` of one term. Their span holds no other entry with one of these indexes.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Run {
     pub(super) term: u64,
     pub(super) first: u64,
@@ -64,6 +66,14 @@ impl Run {
 pub struct Index(Arc<Mutex<VecDeque<Run>>>);
 
 impl Index {
+    pub(super) fn from_runs(runs: &[Run]) -> Self {
+        Self(Arc::new(Mutex::new(runs.iter().copied().collect())))
+    }
+
+    pub(super) fn to_runs(&self) -> Vec<Run> {
+        self.lock().iter().copied().collect()
+    }
+
     /// Takes note of the next record of the log, which lies `at`.
     pub(super) fn observe(&self, record: &Record, at: Span) {
         let mut runs = self.lock();

@@ -18,6 +18,7 @@
 //! these, recovery can tell a torn write from damage: see [`recovery`].
 //!
 //! Entries that have left memory are read back: the [`index`] tells the [`reader`] where they are.
+//! A log that was closed in order is reopened from its [`outline`], without a recovery.
 //!
 //! Rejected: raft-engine (72 crates), a log on sled (a tenth of the speed), growing files (a
 //! journal commit with each sync).
@@ -27,6 +28,7 @@ mod disposal;
 pub(crate) mod fuzz_targets;
 mod index;
 mod mark;
+mod outline;
 mod position;
 mod probe;
 mod reader;
@@ -41,9 +43,10 @@ mod verify;
 mod writer;
 
 pub use index::{Index, Run};
+pub use outline::{Applied, Outline};
 pub use probe::WalProbe;
 pub use record::Record;
-pub use recovery::{WalError, check, recover};
+pub use recovery::{Recovered, WalError, check, recover};
 pub use replace::{replace, segment_files};
 pub use segment::{SEGMENT_BYTES, SMALL_SEGMENT_BYTES};
 pub use survey::{Piece, survey};

@@ -11,6 +11,7 @@ use std::thread::JoinHandle;
 
 use base::metrics::Histogram;
 use base::task::handoff;
+use serde::{Deserialize, Serialize};
 use store_state::failpoint;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -18,6 +19,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::disposal::Disposal;
 use super::index::{Index, Run, Span};
 use super::mark::{Mark, SyncedPosition};
+use super::outline::Outline;
 use super::position::Position;
 use super::record::{self, Record};
 use super::recovery::WalError;
@@ -117,13 +119,15 @@ pub struct Segments {
 }
 
 /// A segment on disk.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct SegmentInfo {
     pub(super) sequence: u64,
     pub(super) salt: u64,
     /// Greatest index of its entries.
     pub(super) last_index: Option<u64>,
 }
+
+type Thread = JoinHandle<Option<Outline>>;
 
 /// A handle to the writer. Clones share it; [`Wal::stop`] ends it.
 #[derive(Clone, Debug)]
@@ -133,7 +137,7 @@ pub struct Wal {
     bytes: Arc<AtomicU64>,
     sync_times: Arc<Histogram>,
     disk_watch: DiskWatch,
-    thread: Arc<std::sync::Mutex<Option<JoinHandle<()>>>>,
+    thread: Arc<std::sync::Mutex<Option<Thread>>>,
 }
 
 impl Wal {
@@ -256,18 +260,19 @@ impl Wal {
         self.disk_watch.clone()
     }
 
-    /// Writes what is queued, then ends the writer.
-    pub async fn stop(&self) {
+    /// Writes what is queued, then ends the writer. The first call returns the outline of a log that
+    /// is wholly synced.
+    pub async fn stop(&self) -> Option<Outline> {
         // An error means that the writer has ended already.
         let _ = self.jobs.send(Message::Stop).await;
         self.jobs.closed().await;
-        let thread = self.thread.lock().expect("no code panics while it holds the handle").take();
-        if let Some(thread) = thread {
-            let joined = crate::work::blocking(move || thread.join()).await;
-            if !matches!(joined, Ok(Ok(()))) {
-                tracing::error!("the writer of the write-ahead log ended abnormally");
-            }
-        }
+        let thread =
+            self.thread.lock().expect("no code panics while it holds the handle").take()?;
+        let Ok(Ok(outline)) = crate::work::blocking(move || thread.join()).await else {
+            tracing::error!("the writer of the write-ahead log ended abnormally");
+            return None;
+        };
+        outline
     }
 }
 
@@ -326,7 +331,7 @@ struct Writer {
 
 impl Writer {
     /// Starts processing `queue`: in a thread, or in a task if work is done in line.
-    fn spawn(self, queue: mpsc::Receiver<Message>) -> io::Result<Option<JoinHandle<()>>> {
+    fn spawn(self, queue: mpsc::Receiver<Message>) -> io::Result<Option<Thread>> {
         #[cfg(any(test, feature = "simulation"))]
         if work::is_in_line() {
             tokio::spawn(handoff::run(self.run_in_line(queue)));
@@ -336,7 +341,7 @@ impl Writer {
         thread.spawn(move || self.run(queue)).map(Some)
     }
 
-    fn run(mut self, mut queue: mpsc::Receiver<Message>) {
+    fn run(mut self, mut queue: mpsc::Receiver<Message>) -> Option<Outline> {
         let mut running = true;
         while running {
             let Some(Message::Write(job)) = queue.blocking_recv() else { break };
@@ -346,6 +351,7 @@ impl Writer {
             }
         }
         self.close();
+        self.into_outline()
     }
 
     #[cfg(any(test, feature = "simulation"))]
@@ -371,6 +377,16 @@ impl Writer {
             let path = self.options.mark.display();
             tracing::warn!(%path, %error, "the mark of what was synced is not synced itself");
         }
+    }
+
+    fn into_outline(self) -> Option<Outline> {
+        if self.failure.is_some() || !self.options.fsync {
+            return None;
+        }
+        let end = self.position?.offset;
+        let runs = self.index.to_runs();
+        let Checkpoint { vote, purged, committed } = self.checkpoint;
+        Some(Outline { segments: self.segments, end, runs, vote, purged, committed })
     }
 
     /// Writes `job` and the jobs queued after it as one group. Returns false after a failure.

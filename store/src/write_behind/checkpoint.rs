@@ -47,9 +47,25 @@ impl Database {
     /// Reads the state and adopts its values, if it is this member's and `fits` accepts its position.
     /// Any other database, and a damaged one, is removed.
     pub fn read(&mut self, fits: impl Fn(&Meta) -> bool) -> Option<(Meta, State)> {
+        let held = self.try_read(&[], fits);
+        if held.is_none() {
+            self.discard();
+        }
+        held
+    }
+
+    /// Like [`Database::read`], but leaves the removal to the caller, and reads no value that has one of
+    /// the `fingerprints` of the last stop.
+    pub fn try_read(
+        &mut self,
+        fingerprints: &[u8],
+        fits: impl Fn(&Meta) -> bool,
+    ) -> Option<(Meta, State)> {
         let fits = |meta: &Meta| meta.identity() == self.identity && fits(meta);
         let read = match engine::is_complete(&self.dir) {
-            true => engine::read(&self.dir, |tree| read_database(tree, &self.values, fits)),
+            true => engine::read(&self.dir, |tree| {
+                read_database(tree, &self.values, fingerprints, fits)
+            }),
             false if engine::is_sealed(&self.dir) => Err(io::Error::other(
                 "its last checkpoint was interrupted, or its files have changed",
             )),
@@ -65,7 +81,6 @@ impl Database {
             Ok(None) => tracing::debug!(%dir, "no recent state on disk: it is rewritten"),
             Err(error) => tracing::warn!(%error, %dir, "state on disk is rewritten"),
         }
-        self.discard();
         None
     }
 
@@ -133,7 +148,7 @@ impl Database {
     }
 
     /// Like [`Database::erase`]. A database that stays does no harm: a start checks it.
-    pub(super) fn discard(&mut self) {
+    pub fn discard(&mut self) {
         if let Err(error) = self.erase() {
             tracing::warn!(%error, "cannot remove {}", self.dir.display());
         }

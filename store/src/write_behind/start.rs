@@ -53,7 +53,7 @@ pub(crate) fn read_only(
         return Ok(None);
     }
     let read = Values::read_only(values)
-        .and_then(|values| engine::read(dir, |tree| read_database(tree, &values, fits)));
+        .and_then(|values| engine::read(dir, |tree| read_database(tree, &values, &[], fits)));
     match read {
         Ok(held) => Ok(held.map(|(meta, content)| Loaded { meta, state: content.state })),
         // The state may be whole, and must not be given up.
@@ -71,11 +71,12 @@ pub(crate) fn read_only(
     }
 }
 
-/// The whole content, with its values adopted and checked. `None` if the database has no position, or
-/// one of another release, or one that `fits` refuses.
+/// The whole content, with its values adopted, and checked unless they have `fingerprints`. `None` if the
+/// database has no position, or one of another release, or one that `fits` refuses.
 pub(super) fn read_database(
     tree: &Tree,
     values: &Values,
+    fingerprints: &[u8],
     fits: impl Fn(&Meta) -> bool,
 ) -> io::Result<Option<(Meta, Content)>> {
     let position = tree.get(META)?.and_then(|record| Position::decode(&record));
@@ -113,6 +114,6 @@ pub(super) fn read_database(
     if tally != expected {
         return Err(invalid("the records do not match their digest"));
     }
-    values.verify_adopted()?;
+    values.identify_adopted(fingerprints)?;
     Ok(Some((meta, Content { state: rebuild.finish(), strays, tally })))
 }

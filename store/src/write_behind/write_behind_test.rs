@@ -169,7 +169,7 @@ fn an_earlier_release_can_read_the_database_and_its_own_is_rebuilt() {
         tree.insert(META, earlier.to_string().into_bytes()).map(drop)
     });
     rewritten.expect("sled works");
-    let read = engine::read(&dir, |tree| read_database(tree, &Values::default(), |_| true));
+    let read = engine::read(&dir, |tree| read_database(tree, &Values::default(), &[], |_| true));
     assert!(read.expect("it is no damage").is_none());
 }
 

@@ -5,7 +5,7 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
 use base::file::PRIVATE;
 use base::system::punch_hole;
@@ -16,6 +16,7 @@ use rustix::io::Errno;
 use super::cache::Cache;
 use super::damage::Repairs;
 use super::extents::{BLOCK, Extents};
+use super::fingerprints::Key;
 use super::slot::{Content, Place, Slot};
 use super::upkeep::Upkeep;
 
@@ -47,6 +48,8 @@ pub(super) struct ValueFile {
     pub(super) upkeep: Upkeep,
     pub(super) cache: Cache,
     pub(super) repairs: Repairs,
+    /// The key of the fingerprints: that of the last process if they were taken over, or else a new one.
+    pub(super) key: OnceLock<Key>,
 }
 
 /// Opens and locks `path`. Values of a member that ran earlier in this process may still point into
@@ -91,7 +94,12 @@ impl ValueFile {
             upkeep: Upkeep::default(),
             cache: Cache::new(share),
             repairs: Repairs::default(),
+            key: OnceLock::new(),
         }))
+    }
+
+    pub(super) fn key(&self) -> &Key {
+        self.key.get_or_init(Key::random)
     }
 
     fn extents(&self) -> MutexGuard<'_, Extents<Weak<Slot>>> {

@@ -10,7 +10,6 @@ use base::memory::{Budget, Share};
 use bytes::Bytes;
 
 use super::file::ValueFile;
-use super::reader::Reader;
 use super::slot::{Place, Slot};
 use super::wanted::Source;
 use crate::types::*;
@@ -99,16 +98,6 @@ impl Values {
     pub fn adopt(&self, place: Place) -> io::Result<Value> {
         let file = self.file.as_ref().ok_or_else(|| io::Error::other("there is no value file"))?;
         file.adopt(place).map(Slot::into_value).ok_or_else(|| file.damaged(place))
-    }
-
-    /// Checks the adopted values, and takes the fingerprints that their repair needs. Blocks.
-    pub fn verify_adopted(&self) -> io::Result<()> {
-        let Some(file) = &self.file else { return Ok(()) };
-        let mut reader = Reader::default();
-        for slot in file.slots(0) {
-            slot.identify(reader.read(&slot).ok_or_else(|| file.damaged(slot.place))?);
-        }
-        Ok(())
     }
 
     /// The places of the values in the file that somebody holds, and that equal none of `kept`, in order. Blocks.

@@ -14,6 +14,7 @@ mod cache;
 mod damage;
 mod extents;
 mod file;
+mod fingerprints;
 mod home;
 mod keeper;
 mod reader;

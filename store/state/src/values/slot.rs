@@ -7,7 +7,7 @@ use std::time::Instant;
 use bytes::Bytes;
 
 use super::file::ValueFile;
-use super::sums::{Digest, fingerprint};
+use super::sums::Digest;
 use crate::types::{Damaged, Stored, Value};
 
 /// The position and checksum of a value in the file.
@@ -102,7 +102,11 @@ impl Slot {
 
     /// Takes the fingerprint of the value, before anybody reads it.
     pub(super) fn identify(&self, bytes: &[u8]) {
-        self.fingerprint.store(fingerprint(bytes), Ordering::Relaxed);
+        self.set_fingerprint(self.file.key().fingerprint(bytes));
+    }
+
+    pub(super) fn set_fingerprint(&self, fingerprint: u64) {
+        self.fingerprint.store(fingerprint, Ordering::Relaxed);
     }
 
     pub(super) fn fingerprint(&self) -> u64 {

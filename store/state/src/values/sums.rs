@@ -1,8 +1,5 @@
 //! Checksums of values.
 
-use std::sync::LazyLock;
-
-use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use crc32c::{crc32c, crc32c_append};
 
 use super::slot::{Place, Slot};
@@ -24,19 +21,6 @@ impl Digest {
     pub fn length(self) -> usize {
         (self.0 >> 32) as usize
     }
-}
-
-/// A keyed hash by which a repair recognizes a copy. Among a million values some have the same digest, and
-/// a client could choose one that does. This is GMAC, whose nonce may repeat since no tag leaves the process.
-pub(super) fn fingerprint(bytes: &[u8]) -> u64 {
-    static KEY: LazyLock<LessSafeKey> = LazyLock::new(|| {
-        let key = UnboundKey::new(&AES_128_GCM, &rand::random::<[u8; 16]>());
-        LessSafeKey::new(key.expect("the key has 128 bits"))
-    });
-    let nonce = Nonce::assume_unique_for_key([0; 12]);
-    let tag = KEY.seal_in_place_separate_tag(nonce, Aad::from(bytes), &mut []);
-    let tag = tag.expect("a value is far below the limit of GCM");
-    u64::from_le_bytes(*tag.as_ref().first_chunk().expect("a tag has 16 bytes"))
 }
 
 /// The CRC32C `sum`, continued over `value` as it was written. Reads no file.

@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use super::fingerprints::Key;
 use super::slot::{Content, Damage, Slot};
-use super::sums::{Digest, fingerprint};
+use super::sums::Digest;
 use crate::types::{KeyValue, Value};
 
 /// The origin of a good copy.
@@ -27,6 +28,7 @@ impl Source {
 /// The damaged values that one repair looks for. It logs its successes when it is dropped.
 #[derive(Default)]
 pub struct Wanted {
+    /// No list is empty.
     slots: BTreeMap<Digest, Vec<Arc<Slot>>>,
     repaired: [u64; Source::NAMES.len()],
     /// Repaired values that the disk has refused.
@@ -50,7 +52,7 @@ impl Wanted {
     pub fn offer(&mut self, bytes: &[u8], source: Source) {
         let digest = Digest::of(bytes);
         let Some(slots) = self.slots.get_mut(&digest) else { return };
-        let offered = fingerprint(bytes);
+        let offered = slots[0].file.key().fingerprint(bytes);
         for slot in slots.extract_if(.., |slot| slot.fingerprint() == offered) {
             slot.file.repairs.repaired[source as usize].fetch_add(1, Ordering::Relaxed);
             self.repaired[source as usize] += 1;
@@ -107,16 +109,18 @@ pub fn copies_of<'v>(
     values: impl Iterator<Item = &'v Value>,
     digests: BTreeSet<Digest>,
 ) -> impl Iterator<Item = Bytes> {
+    let heap_key = Key::random();
     let mut given = HashSet::new();
     values.filter_map(move |value| {
-        let bytes = match value.handle::<Slot>() {
-            Some(slot) => {
-                let is_wanted = digests.contains(&Digest::at(slot.place))
-                    && !given.contains(&slot.fingerprint());
-                is_wanted.then(|| slot.file.read_repaired(slot))?.ok()?
-            }
-            None => value.in_memory().filter(|bytes| digests.contains(&Digest::of(bytes)))?.clone(),
+        let Some(slot) = value.handle::<Slot>() else {
+            let bytes = value.in_memory().filter(|bytes| digests.contains(&Digest::of(bytes)))?;
+            return given.insert(heap_key.fingerprint(bytes)).then(|| bytes.clone());
         };
-        given.insert(fingerprint(&bytes)).then_some(bytes)
+        if !digests.contains(&Digest::at(slot.place)) || given.contains(&slot.fingerprint()) {
+            return None;
+        }
+        let bytes = slot.file.read_repaired(slot).ok()?;
+        given.insert(slot.fingerprint());
+        Some(bytes)
     })
 }
