@@ -10,6 +10,7 @@ use crate::command::Command;
 use crate::mvcc::Machine;
 use crate::peer::memory::Memory;
 use crate::peer::testing::{TestCluster, Transport, eventually, until};
+use crate::server::testing::Served;
 use crate::*;
 
 /// A cluster of three with changed configurations.
@@ -281,4 +282,33 @@ async fn a_leader_with_a_hanging_disk_is_replaced() {
     until("the member that hung", || cluster.store(hanging).current_revision() >= revision).await;
     assert!(cluster.store(hanging).published.space.stalls() > 0);
     cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_hanging_log_holds_neither_the_only_worker_nor_the_connection() {
+    let dir = crate::scratch::in_memory();
+    let disk = HangingDisk::default();
+    let config = Config {
+        data_dir: Some(dir.path().into()),
+        disk: Arc::new(disk.clone()),
+        ..Config::default()
+    };
+    let served = Served::with(config).await;
+    let client = served.connect().await;
+    client.put(put("a", 1)).await.expect("a put is accepted");
+    let log = served.store.disk.as_ref().expect("it has files").wal.disk_watch();
+    until("an idle log", || log.busy_for().is_none()).await;
+
+    disk.set_hanging(true);
+    let writer = Arc::clone(&client);
+    let writing = tokio::spawn(async move { writer.put(put("b", 1)).await });
+    until("the write", || log.busy_for().is_some()).await;
+    let unsynced = RangeRequest { range: KeyRange::single("b"), ..RangeRequest::default() };
+    assert_eq!(client.range(unsynced).await.expect("a read is answered").count, 0);
+    assert_eq!(served.get("/livez").await.0, 200);
+    assert!(!writing.is_finished());
+
+    disk.set_hanging(false);
+    writing.await.expect("the task ends").expect("the put is accepted");
+    served.stop().await;
 }

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use base::task::handoff;
 use openraft::EntryPayload;
+use openraft::type_config::TypeConfigExt;
 use tokio::sync::watch;
 
 use super::record::{HEADER, Record};
 use super::recovery::{Recovered, WalError, recover};
-use super::writer::{Options, Wal};
+use super::writer::{Done, FlushedCallback, Options, Wal};
 use super::{record, segment};
 use crate::disk::{Disk, DiskFile, OsDisk};
 use crate::raft::types::*;
@@ -341,4 +343,34 @@ async fn a_member_whose_disk_fails_says_so_and_stops_writing() {
     let outcome = crate::Store::put(&*store, put()).await;
     assert!(matches!(outcome, Err(crate::Error::Fatal { .. })), "{outcome:?}");
     store.shutdown().await;
+}
+
+/// True if the log's thread runs the task that waits for `count` entries, in one of many attempts. A
+/// thread that loses its processor ends its chain early.
+async fn is_answered_by_the_writer(count: u64) -> bool {
+    let dir = LogDir::new();
+    let wal = reopen(dir.path()).wal;
+    let mut answered = false;
+    for _ in 0..50 {
+        let records = (0..count).map(|at| entry(1, at, 10)).collect();
+        let log = wal.clone();
+        answered |= handoff::run(async move {
+            let (sender, flushed) = TypeConfig::oneshot();
+            let done = Done::Flushed(FlushedCallback(Flushed::signal(sender)));
+            // The task waits already when another one submits.
+            tokio::spawn(async move { log.submit(records, done).await });
+            flushed.await.expect("the writer answers").expect("the log is written");
+            std::thread::current().name() == Some("store-wal")
+        })
+        .await;
+        write(&wal, vec![Record::TruncateAfter(None)]).await;
+    }
+    wal.stop().await;
+    answered
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn the_writer_runs_the_tasks_of_light_groups_only() {
+    assert!(is_answered_by_the_writer(1).await);
+    assert!(!is_answered_by_the_writer(20).await);
 }
