@@ -34,6 +34,7 @@ mod security;
 mod services;
 mod stored_by_others;
 mod subresources;
+mod tables;
 mod watches;
 mod websockets;
 mod writes;

@@ -141,7 +141,9 @@ pub fn drop_repeated_owners(object: &mut Value) -> Option<String> {
     });
     (!repeated.is_empty()).then(|| {
         format!(
-            ".metadata.ownerReferences contains duplicate entries; duplicate UID(s) observed: {}",
+            ".metadata.ownerReferences contains duplicate entries; API server dedups owner references \
+             in 1.20+, and may reject such requests as early as 1.24; please fix your requests; \
+             duplicate UID(s) observed: {}",
             repeated.join(", ")
         )
     })

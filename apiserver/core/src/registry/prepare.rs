@@ -241,6 +241,8 @@ impl Registry {
         if endpoint == Endpoint::Main {
             warnings.extend(row.strategy.update_warnings(&object, old));
             warnings.extend(hooks.warnings(&object));
+        } else if endpoint == Endpoint::Status {
+            warnings.extend(row.strategy.status_warnings(&object));
         }
         Ok(object)
     }

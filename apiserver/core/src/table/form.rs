@@ -53,7 +53,13 @@ pub fn list_body(
     options: Options,
 ) -> Result<Body, DamagedObject> {
     let mut out = Vec::new();
-    options.renderer(&kind.row, version).begin_into(&mut out, metadata);
+    let renderer = options.renderer(&kind.row, version);
+    renderer.begin_into(&mut out, metadata);
+    if let Some(arrange) = kind.row.strategy.table_arrangement() {
+        renderer.arranged_into(&mut out, kind, &entries, arrange)?;
+        renderer.end_into(&mut out);
+        return Ok(out.into());
+    }
     let kind = kind.clone();
     array_body(out, entries, b"]}", move |out, entry| {
         options.renderer(&kind.row, version).cached_row_into(out, &kind, entry)

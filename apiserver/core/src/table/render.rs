@@ -5,10 +5,11 @@
 
 use std::io::Write;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use objects::object::decode;
-use resources::resource::{Column, Resource};
+use resources::resource::{Column, Resource, TableRow};
 use serde_json::{Map, Value, json};
 
 use crate::cache::forms::Shape;
@@ -72,8 +73,36 @@ impl<'a> Renderer<'a> {
     /// One row, without a comma. `revision` becomes the object's resourceVersion, unless it is 0: that
     /// of an object which a dry run created.
     pub fn row_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
+        self.cells_into(out, self.resource.cells(object, self.now), object, revision);
+    }
+
+    /// All rows of a list, after `arrange` has seen them together.
+    pub(super) fn arranged_into(
+        &self,
+        out: &mut Vec<u8>,
+        kind: &Kind,
+        entries: &[Arc<Entry>],
+        arrange: fn(&mut [TableRow]),
+    ) -> Result<(), DamagedObject> {
+        let mut rows = Vec::new();
+        for entry in entries {
+            let object = parse_or_empty(&kind.value(entry)?);
+            let cells = self.resource.cells(&object, self.now);
+            rows.push(TableRow { object, revision: entry.mod_revision, cells });
+        }
+        arrange(&mut rows);
+        for (index, row) in rows.into_iter().enumerate() {
+            if index > 0 {
+                out.push(b',');
+            }
+            self.cells_into(out, row.cells, &row.object, row.revision);
+        }
+        Ok(())
+    }
+
+    fn cells_into(&self, out: &mut Vec<u8>, cells: Vec<Value>, object: &Value, revision: i64) {
         out.extend_from_slice(b"{\"cells\":");
-        write_json(out, &self.resource.cells(object, self.now).into());
+        write_json(out, &cells.into());
         conditions_into(out, self.resource, object);
         self.end_row(out, object, revision);
     }
@@ -256,8 +285,6 @@ fn write_json(out: &mut Vec<u8>, value: &Value) {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
 
     fn resource(plural: &str) -> Arc<Resource> {

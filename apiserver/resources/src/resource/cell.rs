@@ -22,6 +22,13 @@ pub enum Cell {
     Function(fn(&Value, i64) -> Value),
 }
 
+/// A row in the table of a list.
+pub struct TableRow {
+    pub object: Value,
+    pub revision: i64,
+    pub cells: Vec<Value>,
+}
+
 impl Column {
     /// The cell of `object` at `now`, in Unix seconds.
     pub fn cell(&self, object: &Value, now: i64) -> Value {

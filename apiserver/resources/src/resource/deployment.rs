@@ -107,8 +107,10 @@ impl Strategy for DeploymentStrategy {
         workload::update_warnings(object, old)
     }
 
-    fn validate_status_update(&self, deployment: &Value, _old: &Value) -> Vec<FieldError> {
-        validate_status(deployment)
+    fn validate_status_update(&self, deployment: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = validate_status(deployment);
+        errors.extend(workload::validate_collisions(deployment, old));
+        errors
     }
 }
 

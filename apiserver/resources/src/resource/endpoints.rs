@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::labels::NONE;
-use super::{Column, Resource, Strategy, checks};
-use objects::fields::{items, items_mut, number, set_default, text};
+use super::{Column, Resource, Strategy, address_warnings, checks};
+use objects::fields::{entry, items, items_mut, number, set_default, text};
 use objects::validation::{FieldError, ip, names, values};
 
 /// Number of addresses shown in the table.
@@ -39,6 +39,25 @@ impl Strategy for EndpointsStrategy {
         values::each(endpoints, "subsets", "")
             .flat_map(|(subset, path)| validate_subset(subset, &path))
             .collect()
+    }
+
+    fn warnings(&self, endpoints: &Value) -> Vec<String> {
+        let mut warnings = Vec::new();
+        // The controller only copies the addresses of pods.
+        let manager = entry(endpoints, "metadata.labels", "endpoints.kubernetes.io/managed-by");
+        if manager == Some("endpoint-controller") {
+            return warnings;
+        }
+        for (subset, path) in values::each(endpoints, "subsets", "") {
+            for list in ["addresses", "notReadyAddresses"] {
+                warnings.extend(address_warnings::in_ip_fields(subset, list, &path));
+            }
+        }
+        warnings
+    }
+
+    fn update_warnings(&self, endpoints: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(endpoints)
     }
 }
 

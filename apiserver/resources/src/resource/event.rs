@@ -83,7 +83,10 @@ impl Strategy for EventStrategy {
     fn cells(&self, event: &Value, now: i64) -> Option<Vec<Value>> {
         let first_seen = first(text(event, "firstTimestamp"), text(event, "eventTime"));
         let mut last_seen = first(text(event, "lastTimestamp"), first_seen);
-        let mut count = number(event, "count").max(1);
+        let mut count = match number(event, "count") {
+            0 => 1,
+            count => count,
+        };
         if let Some(series) = at(event, "series") {
             last_seen = text(series, "lastObservedTime");
             count = number(series, "count");

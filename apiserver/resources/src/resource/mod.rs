@@ -12,6 +12,7 @@
 //! of quantities, `pod_spec` is the spec of pods and pod templates, `pod_security` the standards that
 //! a namespace can ask for, `workload` what the kinds with a pod template share.
 
+mod address_warnings;
 pub mod age;
 mod binding;
 mod builder;
@@ -47,13 +48,14 @@ mod strategy;
 mod table;
 mod workload;
 
-pub use cell::Cell;
+pub use cell::{Cell, TableRow};
 pub use conversion::Conversion;
 pub use groups::apiregistration;
 pub use groups::authentication;
 pub use groups::authorization;
 pub use groups::flowcontrol;
 pub use groups::scheduling::priority_class;
+pub use groups::storage::default_storage_class;
 pub use plain::Plain;
 pub use row::{Column, Resource, Subresource, Verb};
 pub use rule::{Check, Rule};

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::age::age;
 use super::labels::NONE;
-use super::{Column, Resource, Strategy};
+use super::{Column, Resource, Strategy, address_warnings};
 use objects::amounts::{quantity, validate_quantity};
 use objects::condition;
 use objects::fields::{at, at_mut, flag, items, map, restore, text, text_or};
@@ -90,6 +90,10 @@ impl Strategy for NodeStrategy {
 
     fn cells(&self, node: &Value, now: i64) -> Option<Vec<Value>> {
         let info = |field: &str| text_or(node, &format!("status.nodeInfo.{field}"), UNKNOWN);
+        let kernel = match text(node, "status.nodeInfo.architecture") {
+            "" => info("kernelVersion").to_owned(),
+            architecture => format!("{} ({architecture})", info("kernelVersion")),
+        };
         Some(vec![
             text(node, "metadata.name").into(),
             status(node).into(),
@@ -99,9 +103,26 @@ impl Strategy for NodeStrategy {
             address(node, "InternalIP").into(),
             address(node, "ExternalIP").into(),
             info("osImage").into(),
-            info("kernelVersion").into(),
+            kernel.into(),
             info("containerRuntimeVersion").into(),
         ])
+    }
+
+    fn warnings(&self, node: &Value) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if at(node, "spec.configSource").is_some() {
+            warnings.push("spec.configSource: the feature is removed".to_owned());
+        }
+        if !text(node, "spec.externalID").is_empty() {
+            let warning = "spec.externalID: this field is deprecated, and is unused by Kubernetes";
+            warnings.push(warning.to_owned());
+        }
+        warnings.extend(address_warnings::in_list(node, "spec.podCIDRs", ""));
+        warnings
+    }
+
+    fn update_warnings(&self, node: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(node)
     }
 }
 

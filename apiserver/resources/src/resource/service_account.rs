@@ -3,20 +3,16 @@
 use serde_json::Value;
 
 use super::authentication::GROUP as AUTHENTICATION;
-use super::{Column, Resource, Strategy, Verb};
-use objects::fields::items_mut;
+use super::{Resource, Strategy, Verb};
+use objects::fields::{entry, items_mut};
+
+const ENFORCE_SECRETS: &str = "kubernetes.io/enforce-mountable-secrets";
 
 pub fn row() -> Resource {
     Resource::row("ServiceAccount", "serviceaccounts", ServiceAccountStrategy)
         .returning_deleted()
         .short_names(&["sa"])
         .sub("token", Some((AUTHENTICATION, "v1", "TokenRequest")), &[Verb::Create])
-        .columns(vec![
-            Column::object_name(),
-            Column::new("Secrets", "string", "Number of secrets the account may use.")
-                .count("secrets"),
-            Column::age(),
-        ])
 }
 
 struct ServiceAccountStrategy;
@@ -31,5 +27,19 @@ impl Strategy for ServiceAccountStrategy {
 
     fn prepare_for_update(&self, account: &mut Value, _old: &Value) {
         self.prepare_for_create(account);
+    }
+
+    fn warnings(&self, account: &Value) -> Vec<String> {
+        if entry(account, "metadata.annotations", ENFORCE_SECRETS).is_none() {
+            return Vec::new();
+        }
+        vec![format!(
+            "metadata.annotations[{ENFORCE_SECRETS}]: deprecated in v1.32+; prefer separate namespaces \
+             to isolate access to mounted secrets"
+        )]
+    }
+
+    fn update_warnings(&self, account: &Value, old: &Value) -> Vec<String> {
+        if self.warnings(old).is_empty() { self.warnings(account) } else { Vec::new() }
     }
 }

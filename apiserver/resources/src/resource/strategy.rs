@@ -7,6 +7,7 @@
 
 use serde_json::Value;
 
+use super::TableRow;
 use objects::validation::FieldError;
 
 /// Result of a delete request.
@@ -68,9 +69,14 @@ pub trait Strategy: Send + Sync {
         Vec::new()
     }
 
-    /// Warnings about a changed object. As upstream, only if the generation has changed: an update
-    /// of labels repeats no warnings about the spec.
+    /// Warnings about a changed object. As upstream, most kinds repeat those of a new object, but
+    /// workloads only if the generation has changed.
     fn update_warnings(&self, _object: &Value, _old: &Value) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Warnings about an update of `/status`.
+    fn status_warnings(&self, _object: &Value) -> Vec<String> {
         Vec::new()
     }
 
@@ -110,6 +116,12 @@ pub trait Strategy: Send + Sync {
     /// `conditions` of the object's row in a Table (`Completed` of a finished pod).
     fn row_conditions(&self, _object: &Value) -> Vec<Value> {
         Vec::new()
+    }
+
+    /// The last step of a list's table, for kinds whose rows depend on each other. Such a table is made in
+    /// memory, so this is only for kinds with few objects.
+    fn table_arrangement(&self) -> Option<fn(&mut [TableRow])> {
+        None
     }
 
     /// Cells of the row's `columns`, in that order, where most of them share work; `None` if each

@@ -14,6 +14,14 @@ pub(super) fn validate_counts(object: &Value, fields: &[&str]) -> Vec<FieldError
     fields.iter().filter_map(check).collect()
 }
 
+/// Refuses a `collisionCount` that falls or disappears: the names that have collided would be tried again.
+pub(super) fn validate_collisions(object: &Value, old: &Value) -> Option<FieldError> {
+    const PATH: &str = "status.collisionCount";
+    let count = at(object, PATH).and_then(Value::as_i64);
+    (count < at(old, PATH).and_then(Value::as_i64))
+        .then(|| FieldError::invalid(PATH, count.unwrap_or(0), "cannot be decremented"))
+}
+
 /// Refuses a status in which one of `parts` exceeds the replicas, or more are available than ready.
 /// `ready` as upstream names that field in the message.
 pub(super) fn validate_bounds(object: &Value, parts: &[&str], ready: &str) -> Vec<FieldError> {

@@ -1,19 +1,11 @@
 //! The default StorageClass of claims that name none.
 
-use std::cmp::Reverse;
-use std::sync::Arc;
-
-use objects::fields::{entry, has, text};
+use objects::fields::{entry, has};
 use resources::Status;
-use serde_json::Value;
+use resources::resource::default_storage_class;
 
 use super::{CLAIMS, CLASSES};
 use crate::admission::{Lister, Request};
-
-const MARKS: [&str; 2] = [
-    "storageclass.kubernetes.io/is-default-class",
-    "storageclass.beta.kubernetes.io/is-default-class",
-];
 
 /// An empty class means a volume without one, so only an absent class is set.
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
@@ -23,22 +15,10 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         return Ok(());
     }
     let classes = lister.list(CLASSES.0, CLASSES.1);
-    if let Some(class) = default_class(&classes) {
+    if let Some(class) = default_storage_class(classes.iter().map(|class| &**class)) {
         claim["spec"]["storageClassName"] = class.into();
     }
     Ok(())
-}
-
-/// The name of the newest default class; of equally old ones, the first by name.
-fn default_class(classes: &[Arc<Value>]) -> Option<&str> {
-    let is_default = |class: &&Arc<Value>| {
-        MARKS.iter().any(|mark| entry(class, "metadata.annotations", mark) == Some("true"))
-    };
-    let defaults = classes.iter().filter(is_default);
-    let ranks = defaults.map(|class| {
-        (text(class, "metadata.creationTimestamp"), Reverse(text(class, "metadata.name")))
-    });
-    ranks.max().map(|(_, Reverse(name))| name)
 }
 
 #[cfg(test)]

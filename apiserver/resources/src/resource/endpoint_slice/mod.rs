@@ -5,9 +5,9 @@ mod validate;
 use serde_json::Value;
 
 use super::endpoints::shorten;
-use super::{Column, Resource, Strategy};
-use objects::fields::{at, ensure, items, items_mut, number, same_at, set_default, text};
-use objects::validation::{FieldError, ip};
+use super::{Column, Resource, Strategy, address_warnings};
+use objects::fields::{at, ensure, entry, items, items_mut, number, same_at, set_default, text};
+use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
     Resource::row("EndpointSlice", "endpointslices", EndpointSliceStrategy)
@@ -68,17 +68,25 @@ impl Strategy for EndpointSliceStrategy {
         if text(slice, "addressType") == "FQDN" {
             return vec!["spec.addressType: FQDN endpoints are deprecated".to_owned()];
         }
-        let endpoints = items(slice, "endpoints").iter().enumerate();
-        endpoints
-            .flat_map(|(endpoint, value)| {
-                let addresses = items(value, "addresses").iter().enumerate();
-                addresses.filter_map(move |(index, address)| {
-                    let path = format!("endpoints[{endpoint}].addresses[{index}]");
-                    ip::spelling_warning(address.as_str()?, &path)
-                })
-            })
-            .collect()
+        spelling_warnings(slice)
     }
+
+    fn update_warnings(&self, slice: &Value, _old: &Value) -> Vec<String> {
+        spelling_warnings(slice)
+    }
+}
+
+/// None for the controllers, which only copy addresses.
+fn spelling_warnings(slice: &Value) -> Vec<String> {
+    const CONTROLLERS: [&str; 2] =
+        ["endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io"];
+    let manager = entry(slice, "metadata.labels", "endpointslice.kubernetes.io/managed-by");
+    if manager.is_some_and(|manager| CONTROLLERS.contains(&manager)) {
+        return Vec::new();
+    }
+    values::each(slice, "endpoints", "")
+        .flat_map(|(endpoint, path)| address_warnings::in_list(endpoint, "addresses", &path))
+        .collect()
 }
 
 fn or_unset(list: String) -> String {

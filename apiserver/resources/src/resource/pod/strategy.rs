@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::super::{Deletion, Resource, Strategy, Verb, pod_spec};
+use super::super::{Deletion, Resource, Strategy, Verb, address_warnings, pod_spec};
 use super::{cells, deletion, label_keys, status, subresource, update, validate};
 use objects::fields::{at_mut, ensure, flag, has, items, restore, text};
 use objects::qos;
@@ -56,6 +56,7 @@ impl Strategy for PodStrategy {
         }
         pod["status"] = json!({"phase": "Pending", "qosClass": qos::class(pod)});
         label_keys::merge(pod);
+        pod_spec::adopt_app_armor_annotations(pod);
     }
 
     /// A client that does not know the pod's own resources leaves them out.
@@ -112,6 +113,12 @@ impl Strategy for PodStrategy {
         }
         warnings.extend(pod_spec::pod_warnings(pod));
         warnings
+    }
+
+    fn status_warnings(&self, pod: &Value) -> Vec<String> {
+        ["status.podIPs", "status.hostIPs"]
+            .map(|list| address_warnings::in_ip_fields(pod, list, ""))
+            .concat()
     }
 
     fn deletion(&self, pod: &Value, grace_period_seconds: Option<i64>) -> Deletion {

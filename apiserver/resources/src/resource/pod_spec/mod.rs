@@ -1,6 +1,7 @@
 //! PodSpec: defaults, validation and warnings, for pods and pod templates.
 
 mod annotations;
+mod app_armor;
 mod claims;
 mod containers;
 mod context;
@@ -35,6 +36,7 @@ mod windows;
 pub(super) use annotations::{
     APP_ARMOR, MIRROR, SECCOMP, SECCOMP_POD, validate as validate_annotations, validate_profiles,
 };
+pub(super) use app_armor::adopt_app_armor_annotations;
 pub(super) use containers::validate_image;
 pub(super) use defaults::{default_pod, default_spec, default_template};
 pub(super) use network_volumes::validate as validate_network_volume;
@@ -43,4 +45,7 @@ pub(super) use requirements::container_name as validate_resource_name;
 pub(super) use scheduling::{validate_node_terms, validate_tolerations};
 pub(super) use validate::{validate, validate_template};
 pub(super) use volumes::{HOST_PATH_TYPES, validate_no_steps_up};
-pub(super) use warnings::{pod_warnings, template_warnings};
+pub(super) use warnings::{
+    claim_warnings, label_deprecation, node_term_warnings, pod_warnings, template_warnings,
+    volume_type_warnings,
+};

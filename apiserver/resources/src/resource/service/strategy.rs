@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::super::{Resource, Strategy, checks};
+use super::super::{Resource, Strategy, address_warnings, checks};
 use super::{addresses, cells, change, defaults, ports, status, validate, warnings};
 use objects::validation::FieldError;
 
@@ -65,5 +65,9 @@ impl Strategy for ServiceStrategy {
 
     fn cells(&self, service: &Value, now: i64) -> Option<Vec<Value>> {
         Some(cells::cells(service, now))
+    }
+
+    fn status_warnings(&self, service: &Value) -> Vec<String> {
+        address_warnings::in_load_balancer(service)
     }
 }

@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 
+use crate::resource::address_warnings;
 use objects::fields::{entry, items, text};
+use objects::validation::ip;
 
 const OLD_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 const HINTS: &str = "service.kubernetes.io/topology-mode";
@@ -14,7 +16,9 @@ pub(super) fn warnings(service: &Value) -> Vec<String> {
         |field: &str, why: &str| warnings.push(format!("spec.{field} is ignored {why}"));
     let has_external_ips = !items(service, "spec.externalIPs").is_empty();
     let external_name = text(service, "spec.type") == "ExternalName";
-    if text(service, "spec.type") == "ClusterIP" && text(service, "spec.clusterIP") == "None" {
+    let is_headless =
+        text(service, "spec.type") == "ClusterIP" && text(service, "spec.clusterIP") == "None";
+    if is_headless {
         const WHY: &str = "for headless services";
         if !text(service, "spec.loadBalancerIP").is_empty() {
             ignored("loadBalancerIP", WHY);
@@ -32,7 +36,12 @@ pub(super) fn warnings(service: &Value) -> Vec<String> {
     if !external_name && !text(service, "spec.externalName").is_empty() {
         ignored("externalName", "when spec.type is not \"ExternalName\"");
     }
-    if has_external_ips {
+    for list in ["spec.clusterIPs", "spec.externalIPs", "spec.loadBalancerSourceRanges"] {
+        warnings.extend(address_warnings::in_list(service, list, ""));
+    }
+    warnings
+        .extend(ip::spelling_warning(text(service, "spec.loadBalancerIP"), "spec.loadBalancerIP"));
+    if has_external_ips && !is_headless && !external_name {
         let warning = "spec.externalIPs is deprecated and may no longer be implemented in some \
                        clusters";
         warnings.push(warning.to_owned());
@@ -70,8 +79,6 @@ mod tests {
                     "spec.loadBalancerIP is ignored for headless services",
                     "spec.externalIPs is ignored for headless services",
                     "spec.SessionAffinity is ignored for headless services",
-                    "spec.externalIPs is deprecated and may no longer be implemented in some \
-                     clusters",
                 ],
             ),
             (
@@ -80,11 +87,7 @@ mod tests {
             ),
             (
                 json!({"type": "ExternalName", "externalName": "a.b", "externalIPs": ["1.2.3.4"]}),
-                vec![
-                    "spec.externalIPs is ignored when spec.type is \"ExternalName\"",
-                    "spec.externalIPs is deprecated and may no longer be implemented in some \
-                     clusters",
-                ],
+                vec!["spec.externalIPs is ignored when spec.type is \"ExternalName\""],
             ),
             (
                 json!({"type": "ClusterIP", "trafficDistribution": "PreferClose"}),

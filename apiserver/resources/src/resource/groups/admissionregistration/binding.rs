@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{match_resources, row};
+use crate::resource::labels::{NONE, format_selector};
 use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, has, text};
 use objects::selector::validate_label_selector;
@@ -34,8 +35,9 @@ fn columns() -> Vec<Column> {
 fn parameters(binding: &Value) -> String {
     let Some(reference) = at(binding, "spec.paramRef") else { return "<unset>".to_owned() };
     match (text(reference, "namespace"), text(reference, "name")) {
-        (_, "") => "*".to_owned(),
-        ("", name) => name.to_owned(),
+        (_, "") if format_selector(reference, "selector") == NONE => "*".to_owned(),
+        (_, "") => format_selector(reference, "selector"),
+        ("", name) => format!("*/{name}"),
         (namespace, name) => format!("{namespace}/{name}"),
     }
 }

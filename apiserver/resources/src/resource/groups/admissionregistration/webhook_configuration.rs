@@ -5,9 +5,19 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{row, webhook};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::text;
 use objects::validation::{FieldError, values};
+
+/// Groups and resources whose requests no webhook sees, because a failing webhook would lock everyone out.
+const EXCLUDED: [(&str, &str); 6] = [
+    ("authentication.k8s.io", "selfsubjectreviews"),
+    ("authentication.k8s.io", "tokenreviews"),
+    ("authorization.k8s.io", "localsubjectaccessreviews"),
+    ("authorization.k8s.io", "selfsubjectaccessreviews"),
+    ("authorization.k8s.io", "selfsubjectrulesreviews"),
+    ("authorization.k8s.io", "subjectaccessreviews"),
+];
 
 pub fn validating_row() -> Resource {
     let (kind, plural) = ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations");
@@ -39,6 +49,31 @@ impl Strategy for WebhookStrategy {
         }
         errors
     }
+
+    fn warnings(&self, configuration: &Value) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (webhook, path) in values::each(configuration, "webhooks", "") {
+            for (rule, path) in values::each(webhook, "rules", &path) {
+                warnings.extend(rule_warnings(rule, &path));
+            }
+        }
+        warnings
+    }
+
+    fn update_warnings(&self, configuration: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(configuration)
+    }
+}
+
+fn rule_warnings(rule: &Value, path: &str) -> Vec<String> {
+    const TEXT: &str = "is excluded from admission webhooks; this rule will have no effect";
+    let groups = checks::texts(rule, "apiGroups");
+    let resources = checks::texts(rule, "resources");
+    EXCLUDED
+        .iter()
+        .filter(|(group, resource)| groups.contains(group) && resources.contains(resource))
+        .map(|(group, resource)| format!("{path}: {resource}.{group} {TEXT}"))
+        .collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::resource::{Column, Resource, Strategy};
-use objects::fields::{at, flag, items, text};
+use objects::fields::{at, flag, items, number, text};
 use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
@@ -13,7 +13,8 @@ pub fn row() -> Resource {
             Column::object_name(),
             Column::new("Controller", "string", "The object that this is a revision of.")
                 .by(|revision, _| controller(revision).into()),
-            Column::new("Revision", "string", "Number of the revision.").at("revision").or("0"),
+            Column::new("Revision", "string", "Number of the revision.")
+                .by(|revision, _| number(revision, "revision").into()),
             Column::age(),
         ])
 }

@@ -96,10 +96,10 @@ impl Strategy for DaemonSetStrategy {
     }
 
     fn update_warnings(&self, set: &Value, old: &Value) -> Vec<String> {
-        workload::update_warnings(set, old)
+        if same_at(set, old, "spec.template") { Vec::new() } else { self.warnings(set) }
     }
 
-    fn validate_status_update(&self, set: &Value, _old: &Value) -> Vec<FieldError> {
+    fn validate_status_update(&self, set: &Value, old: &Value) -> Vec<FieldError> {
         let counts = [
             "currentNumberScheduled",
             "numberMisscheduled",
@@ -111,7 +111,9 @@ impl Strategy for DaemonSetStrategy {
             "numberUnavailable",
             "collisionCount",
         ];
-        workload::validate_counts(set, &counts)
+        let mut errors = workload::validate_counts(set, &counts);
+        errors.extend(workload::validate_collisions(set, old));
+        errors
     }
 }
 

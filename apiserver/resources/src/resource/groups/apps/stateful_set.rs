@@ -80,31 +80,39 @@ impl Strategy for StatefulSetStrategy {
 
     fn warnings(&self, set: &Value) -> Vec<String> {
         let mut warnings = workload::template_warnings(set);
-        if number(set, "spec.revisionHistoryLimit") < 0 {
-            warnings.push(
-                "spec.revisionHistoryLimit: a negative value retains all historical revisions; a \
-                 value >= 0 is recommended"
-                    .to_owned(),
-            );
-        }
+        warnings.extend(spec_warnings(set, ""));
         warnings
     }
 
     fn update_warnings(&self, set: &Value, old: &Value) -> Vec<String> {
-        if number(set, "metadata.generation") == number(old, "metadata.generation") {
-            return Vec::new();
-        }
-        self.warnings(set)
+        let mut warnings = workload::update_warnings(set, old);
+        warnings.extend(spec_warnings(set, ".Spec"));
+        warnings
     }
 
-    fn validate_status_update(&self, set: &Value, _old: &Value) -> Vec<FieldError> {
+    fn validate_status_update(&self, set: &Value, old: &Value) -> Vec<FieldError> {
         let parts = ["readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"];
         let counts =
             [&["replicas"][..], &parts, &["observedGeneration", "collisionCount"]].concat();
         let mut errors = workload::validate_counts(set, &counts);
         errors.extend(workload::validate_bounds(set, &parts, "status.readyReplicas"));
+        errors.extend(workload::validate_collisions(set, old));
         errors
     }
+}
+
+/// `claim_suffix` ends upstream's path of a claim's spec, which differs between a create and an update.
+fn spec_warnings(set: &Value, claim_suffix: &str) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (claim, path) in values::each(set, "spec.volumeClaimTemplates", "") {
+        warnings.extend(pod_spec::claim_warnings(&claim["spec"], &format!("{path}{claim_suffix}")));
+    }
+    if number(set, "spec.revisionHistoryLimit") < 0 {
+        let warning = "spec.revisionHistoryLimit: a negative value retains all historical revisions; a \
+                       value >= 0 is recommended";
+        warnings.push(warning.to_owned());
+    }
+    warnings
 }
 
 fn validate_spec(set: &Value) -> Vec<FieldError> {

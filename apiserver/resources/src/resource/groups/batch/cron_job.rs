@@ -28,7 +28,7 @@ pub fn row() -> Resource {
             Column::new("Timezone", "string", "Time zone of the schedule.")
                 .at("spec.timeZone")
                 .or("<none>"),
-            Column::new("Suspend", "boolean", "True if no jobs are created.").at("spec.suspend"),
+            Column::new("Suspend", "boolean", "True if no jobs are created.").by(suspended),
             Column::new("Active", "integer", "Number of running jobs.").count("status.active"),
             Column::new("Last Schedule", "string", "Time since the last job was created.")
                 .by(last_schedule),
@@ -38,6 +38,11 @@ pub fn row() -> Resource {
             workload::selector_column()
                 .by(|object, _| format_selector(object, "spec.jobTemplate.spec.selector").into()),
         ])
+}
+
+/// As upstream, the cell is a capitalized word despite the column's type.
+fn suspended(cron_job: &Value, _now: i64) -> Value {
+    if flag(cron_job, "spec.suspend") { "True".into() } else { "False".into() }
 }
 
 fn last_schedule(cron_job: &Value, now: i64) -> Value {
@@ -79,14 +84,14 @@ impl Strategy for CronJobStrategy {
 
     fn warnings(&self, cron_job: &Value) -> Vec<String> {
         let mut warnings = workload::name_warning(cron_job);
-        warnings.extend(pod_warnings(cron_job));
+        warnings.extend(job_spec::warnings(cron_job, JOB));
         warnings
     }
 
     fn update_warnings(&self, cron_job: &Value, old: &Value) -> Vec<String> {
         let mut warnings = match same_at(cron_job, old, "metadata.generation") {
             true => Vec::new(),
-            false => pod_warnings(cron_job),
+            false => job_spec::warnings(cron_job, JOB),
         };
         if text(cron_job, "spec.schedule").contains("TZ") {
             warnings.push(
@@ -98,10 +103,6 @@ impl Strategy for CronJobStrategy {
         }
         warnings
     }
-}
-
-fn pod_warnings(cron_job: &Value) -> Vec<String> {
-    pod_spec::template_warnings(cron_job, TEMPLATE)
 }
 
 /// `old` is null for a new object.
@@ -223,7 +224,7 @@ mod tests {
                 "report",
                 "@hourly",
                 "<none>",
-                false,
+                "False",
                 0,
                 "<none>",
                 "<unknown>",

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{job_spec, job_status, job_update};
 use crate::resource::age::{human_duration, unix_seconds};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
-use objects::fields::{at, ensure, entry, flag, has, map, number, set_default, text};
+use objects::fields::{at, ensure, entry, flag, has, map, number, same_at, set_default, text};
 use objects::selector::{LabelSelector, validate_label_selector};
 use objects::validation::{FieldError, names};
 
@@ -95,11 +95,16 @@ impl Strategy for JobStrategy {
     }
 
     fn warnings(&self, job: &Value) -> Vec<String> {
-        workload::warnings(job)
+        let mut warnings = workload::name_warning(job);
+        warnings.extend(job_spec::warnings(job, "spec"));
+        warnings
     }
 
     fn update_warnings(&self, job: &Value, old: &Value) -> Vec<String> {
-        workload::update_warnings(job, old)
+        if same_at(job, old, "metadata.generation") {
+            return Vec::new();
+        }
+        job_spec::warnings(job, "spec")
     }
 
     fn orphaning_warning(&self) -> Option<&'static str> {

@@ -163,6 +163,24 @@ pub(super) fn drop_disabled(object: &mut Value, path: &str) {
     }
 }
 
+/// Warnings about the spec of a job at `path`.
+pub fn warnings(object: &Value, path: &str) -> Vec<String> {
+    let spec = at(object, path).unwrap_or(&Value::Null);
+    let mut warnings = Vec::new();
+    if text(spec, "completionMode") == "Indexed"
+        && number(spec, "completions") > MANY_COMPLETIONS
+        && number(spec, "parallelism") > MANY_COMPLETIONS_PARALLELISM
+    {
+        warnings.push(format!(
+            "{path}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism \
+             higher than 10^4, Kubernetes might not be able to track completedIndexes when a big \
+             number of indexes fail"
+        ));
+    }
+    warnings.extend(pod_spec::template_warnings(object, &format!("{path}.template")));
+    warnings
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

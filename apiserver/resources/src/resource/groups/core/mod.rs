@@ -1,5 +1,6 @@
 //! Resources of the core group, beside those that have files of their own in `resource`.
 
+mod beta_annotations;
 mod claim_spec;
 mod component_status;
 mod limit_range;

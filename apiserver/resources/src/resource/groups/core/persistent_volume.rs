@@ -2,14 +2,25 @@
 
 use serde_json::{Value, json};
 
+use super::beta_annotations::{CLASS, MOUNT_OPTIONS};
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
 use super::{claim_spec, volume_source};
-use crate::resource::pod_spec::validate_node_terms;
+use crate::resource::pod_spec::{node_term_warnings, validate_node_terms, volume_type_warnings};
 use crate::resource::{Column, Resource, Strategy, checks};
 use objects::amounts::quantity;
-use objects::fields::{at, has, items, map, same_at, set_default, text};
+use objects::fields::{at, has, items, items_mut, map, same_at, set_default, text};
 use objects::quantity::Quantity;
 use objects::validation::{FieldError, names, values};
+
+const TERMS: &str = "nodeAffinity.required.nodeSelectorTerms";
+/// Node labels and their successors.
+const BETA_LABELS: [(&str, &str); 5] = [
+    ("beta.kubernetes.io/arch", "kubernetes.io/arch"),
+    ("beta.kubernetes.io/instance-type", "node.kubernetes.io/instance-type"),
+    ("beta.kubernetes.io/os", "kubernetes.io/os"),
+    ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"),
+    ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"),
+];
 
 pub fn row() -> Resource {
     let column = |name, description| Column::new(name, "string", description);
@@ -97,6 +108,7 @@ impl Strategy for VolumeStrategy {
         if !secret.is_null() {
             set_default(&mut before, "csi", "controllerExpandSecretRef", secret);
         }
+        adopt_stable_labels(&mut before, new);
         let before = &before;
         let changed: Vec<String> = volume_source::fields()
             .filter(|field| !same_at(new, before, field))
@@ -120,22 +132,47 @@ impl Strategy for VolumeStrategy {
                 "field is immutable, except for updating from beta label to GA",
             ));
         }
+        if has(before, "volumeAttributesClassName") && !has(new, "volumeAttributesClassName") {
+            let detail = "update from non-nil value to nil is forbidden";
+            errors.push(FieldError::forbidden("spec.volumeAttributesClassName", detail));
+        }
         errors
     }
 
     fn warnings(&self, volume: &Value) -> Vec<String> {
-        if text(volume, "spec.persistentVolumeReclaimPolicy") != "Recycle" {
-            return Vec::new();
+        let spec = &volume["spec"];
+        let mut warnings = Vec::new();
+        warnings.extend(CLASS.warning(volume));
+        warnings.extend(MOUNT_OPTIONS.warning(volume));
+        if text(spec, "persistentVolumeReclaimPolicy") == "Recycle" {
+            let warning = "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. \
+                           Instead, the recommended approach is to use dynamic provisioning.";
+            warnings.push(warning.to_owned());
         }
-        vec![
-            "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, \
-             the recommended approach is to use dynamic provisioning."
-                .to_owned(),
-        ]
+        for (term, path) in values::each(spec, TERMS, "spec") {
+            warnings.extend(node_term_warnings(term, &path));
+        }
+        // Upstream warns about these two only in pods.
+        if !has(spec, "flocker") && !has(spec, "quobyte") {
+            warnings.extend(volume_type_warnings(spec, "spec"));
+        }
+        warnings
     }
 
     fn update_warnings(&self, volume: &Value, _old: &Value) -> Vec<String> {
         self.warnings(volume)
+    }
+}
+
+/// Renames the beta labels in the affinity of the `old` spec that the `new` one has replaced by their successors.
+fn adopt_stable_labels(old: &mut Value, new: &Value) {
+    for (old, new) in items_mut(old, TERMS).iter_mut().zip(items(new, TERMS)) {
+        let expressions = items_mut(old, "matchExpressions").iter_mut();
+        for (old, new) in expressions.zip(items(new, "matchExpressions")) {
+            if BETA_LABELS.contains(&(text(old, "key"), text(new, "key"))) {
+                old["key"] = new["key"].clone();
+            }
+        }
     }
 }
 

@@ -2,11 +2,12 @@
 
 use serde_json::{Value, json};
 
+use super::beta_annotations::CLASS;
 use super::claim_spec;
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
-use crate::resource::{Column, Resource, Strategy, checks};
+use crate::resource::{Column, Resource, Strategy, checks, pod_spec};
 use objects::amounts::amount;
-use objects::fields::{at, at_mut, map, restore, same_at, text};
+use objects::fields::{at, at_mut, has, map, restore, same, same_at, text};
 use objects::quantity::Quantity;
 use objects::validation::{FieldError, names, values};
 
@@ -32,9 +33,9 @@ pub fn row() -> Resource {
             column("Status", "Phase of the claim.").by(|claim, _| phase(claim).into()),
             column("Volume", "The volume that it is bound to.").at("spec.volumeName"),
             column("Capacity", "Size of the volume.")
-                .by(|claim, _| size(claim, "status.capacity").into()),
+                .by(|claim, _| if_bound(claim, size(claim, "status.capacity"))),
             column("Access Modes", "How the volume can be mounted.")
-                .by(|claim, _| access_modes(claim, "status.accessModes").into()),
+                .by(|claim, _| if_bound(claim, access_modes(claim, "status.accessModes"))),
             column("StorageClass", "Class of the volume.").by(|claim, _| class(claim).into()),
             column("VolumeAttributesClass", "Class of the volume's attributes.")
                 .by(|claim, _| text_or_unset(claim, "spec.volumeAttributesClassName").into()),
@@ -42,6 +43,10 @@ pub fn row() -> Resource {
             Column::wide("VolumeMode", "string", "Block or Filesystem.")
                 .by(|claim, _| text_or_unset(claim, "spec.volumeMode").into()),
         ])
+}
+
+fn if_bound(claim: &Value, cell: String) -> Value {
+    if text(claim, "spec.volumeName").is_empty() { "".into() } else { cell.into() }
 }
 
 struct ClaimStrategy;
@@ -68,13 +73,11 @@ impl Strategy for ClaimStrategy {
     }
 
     fn warnings(&self, claim: &Value) -> Vec<String> {
-        let fractional = |kind| {
-            let size = amount(claim, &format!("spec.resources.{kind}"), "storage")?;
-            (size.milli_value() % 1000 != 0).then(|| {
-                format!("spec.resources.{kind}[storage]: fractional byte value \"{size}\" is invalid, must be an integer")
-            })
-        };
-        ["requests", "limits"].into_iter().filter_map(fractional).collect()
+        CLASS
+            .warning(claim)
+            .into_iter()
+            .chain(pod_spec::claim_warnings(&claim["spec"], "spec"))
+            .collect()
     }
 
     fn update_warnings(&self, claim: &Value, _old: &Value) -> Vec<String> {
@@ -87,6 +90,8 @@ impl Strategy for ClaimStrategy {
 
     fn validate_update(&self, claim: &Value, old: &Value) -> Vec<FieldError> {
         let mut errors = self.validate(claim);
+        errors.extend(validate_class_annotation(claim, old));
+        errors.extend(validate_attributes_class(claim, old));
         errors.extend(validate_changes(claim, old));
         errors.extend(validate_shrinking(claim, old));
         // Upstream's name of the field.
@@ -121,6 +126,45 @@ fn validate_resizing(claim: &Value) -> Vec<FieldError> {
     errors
 }
 
+/// True if a claim without `storageClassName` gets one that agrees with its annotation.
+fn gains_class(claim: &Value, old: &Value) -> bool {
+    const PATH: &str = "spec.storageClassName";
+    !has(old, PATH)
+        && has(claim, PATH)
+        && CLASS.value(old).is_none_or(|class| class == text(claim, PATH))
+}
+
+/// The annotation can only be replaced by the field.
+fn validate_class_annotation(claim: &Value, old: &Value) -> Option<FieldError> {
+    let is_replaced = CLASS.value(claim).is_none() && gains_class(claim, old);
+    let class = CLASS.value(claim).unwrap_or_default();
+    (!is_replaced && class != CLASS.value(old).unwrap_or_default()).then(|| {
+        let path = format!("metadata.annotations.{}", CLASS.key);
+        FieldError::invalid(path, class, "field is immutable")
+    })
+}
+
+/// A volume that has been given attributes cannot be without them again.
+fn validate_attributes_class(claim: &Value, old: &Value) -> Option<FieldError> {
+    const PATH: &str = "spec.volumeAttributesClassName";
+    const CURRENT: &str = "status.currentVolumeAttributesClassName";
+    let is_cleared = text(claim, PATH).is_empty() && at(claim, PATH) != at(old, PATH);
+    (is_cleared && has(old, CURRENT)).then(|| {
+        let value = if has(claim, PATH) { "empty string" } else { "nil" };
+        let detail = format!("update to {value} is forbidden when {CURRENT} is not nil");
+        FieldError::forbidden(PATH, detail)
+    })
+}
+
+/// The resources of a claim without the requested size.
+fn other_resources(claim: &Value) -> Value {
+    let mut resources = claim["spec"]["resources"].clone();
+    if let Some(Value::Object(requests)) = at_mut(&mut resources, "requests") {
+        requests.remove("storage");
+    }
+    resources
+}
+
 /// A volume can be set once, so can a class; the size and the attributes of a bound claim can change.
 fn validate_changes(claim: &Value, old: &Value) -> Option<FieldError> {
     let is_bound = text(claim, "status.phase") == "Bound";
@@ -128,11 +172,14 @@ fn validate_changes(claim: &Value, old: &Value) -> Option<FieldError> {
     if text(old, "spec.volumeName").is_empty() {
         may_change.push("volumeName");
     }
-    if at(old, "spec.storageClassName").is_none() {
+    if gains_class(claim, old) {
         may_change.push("storageClassName");
     }
     if is_bound {
-        may_change.extend(["volumeAttributesClassName", "resources"]);
+        may_change.push("volumeAttributesClassName");
+        if same(&other_resources(claim), &other_resources(old)) {
+            may_change.push("resources");
+        }
     }
     let null = Value::Null;
     let spec = |claim| at(claim, "spec").unwrap_or(&null);

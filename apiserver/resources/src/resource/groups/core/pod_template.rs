@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::resource::labels::{container_cell, format_labels};
 use crate::resource::{Column, Resource, Strategy, pod_spec};
-use objects::fields::{at, ensure};
+use objects::fields::{at, ensure, same_at};
 use objects::validation::FieldError;
 
 pub fn row() -> Resource {
@@ -36,6 +36,14 @@ impl Strategy for TemplateStrategy {
 
     fn warnings(&self, template: &Value) -> Vec<String> {
         pod_spec::template_warnings(template, "template")
+    }
+
+    fn update_warnings(&self, template: &Value, old: &Value) -> Vec<String> {
+        if same_at(template, old, "metadata.generation") {
+            Vec::new()
+        } else {
+            self.warnings(template)
+        }
     }
 }
 

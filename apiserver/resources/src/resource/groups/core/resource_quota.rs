@@ -34,7 +34,7 @@ fn used(quota: &Value, limits: bool) -> String {
     names.order();
     names
         .into_iter()
-        .filter(|name| name.starts_with("limits") == limits)
+        .filter(|name| name.starts_with("limits.") == limits)
         .map(|name| {
             format!("{name}: {}/{}", shown("status.used", name), shown("status.hard", name))
         })
@@ -80,6 +80,24 @@ impl Strategy for QuotaStrategy {
         errors.extend(validate_amounts(quota, "status.used"));
         errors
     }
+
+    fn warnings(&self, quota: &Value) -> Vec<String> {
+        let resources = ["cpu", "memory", "storage", "ephemeral-storage"];
+        resources.into_iter().filter_map(|resource| request_warning(quota, resource)).collect()
+    }
+}
+
+/// Warns if more of a resource may be requested than its limits may add up to.
+fn request_warning(quota: &Value, resource: &str) -> Option<String> {
+    let hard = |name: &str| amount(quota, "spec.hard", name);
+    let limit = hard(&format!("limits.{resource}"))?;
+    let prefixed = format!("requests.{resource}");
+    let is_short = hard(&prefixed).is_none() && matches!(resource, "cpu" | "memory");
+    let name = if is_short { resource } else { prefixed.as_str() };
+    let request = hard(name)?;
+    (request > limit).then(|| {
+        format!("ResourceQuota {name} ({request}) should be less than limits.{resource} ({limit})")
+    })
 }
 
 fn validate_amounts(quota: &Value, path: &str) -> Vec<FieldError> {

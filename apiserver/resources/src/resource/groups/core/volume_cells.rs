@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::beta_annotations::CLASS;
 use objects::amounts::amount;
 use objects::fields::{at, has, items, text};
 
@@ -27,17 +28,15 @@ pub fn phase(object: &Value) -> &str {
 }
 
 pub fn size(object: &Value, path: &str) -> String {
-    amount(object, path, "storage").map_or_else(String::new, |size| size.to_string())
+    amount(object, path, "storage").map_or_else(|| "0".to_owned(), |size| size.to_string())
 }
 
 /// The class, from the older annotation if that is set.
 pub fn class(object: &Value) -> &str {
-    const ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
-    objects::fields::entry(object, "metadata.annotations", ANNOTATION)
-        .unwrap_or_else(|| text(object, "spec.storageClassName"))
+    CLASS.value(object).unwrap_or_else(|| text(object, "spec.storageClassName"))
 }
 
 pub fn text_or_unset(object: &Value, path: &str) -> String {
     let value = at(object, path).and_then(Value::as_str);
-    value.filter(|value| !value.is_empty()).unwrap_or("<unset>").to_owned()
+    value.unwrap_or("<unset>").to_owned()
 }

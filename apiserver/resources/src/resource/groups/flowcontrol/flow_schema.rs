@@ -1,10 +1,11 @@
 //! FlowSchema.
 
+use base::order::Order;
 use serde_json::{Value, json};
 
 use super::{GROUP, condition, flow_rules, mandatory};
 use crate::resource::age::age;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, TableRow};
 use objects::fields::{at, items, number, same, text, text_or};
 use objects::validation::{FieldError, names, values};
 
@@ -73,6 +74,11 @@ impl Strategy for FlowSchemaStrategy {
             age(schema, now).into(),
             dangling.map_or("?", |condition| text(condition, "status")).into(),
         ])
+    }
+
+    /// Schemas are shown in the order in which they are matched: by precedence, and then by name as in any list.
+    fn table_arrangement(&self) -> Option<fn(&mut [TableRow])> {
+        Some(|rows| rows.order_by_key(|row| number(&row.object, "spec.matchingPrecedence")))
     }
 }
 

@@ -6,7 +6,7 @@ use base::order::CollectOrdered;
 use serde_json::{Value, json};
 
 use super::{GROUP, ingress_rules};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, address_warnings};
 use objects::fields::{entry, has, items, text};
 use objects::validation::{FieldError, ip, names, values};
 
@@ -67,6 +67,10 @@ impl Strategy for IngressStrategy {
             "annotation \"{CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' \
              instead"
         )]
+    }
+
+    fn status_warnings(&self, ingress: &Value) -> Vec<String> {
+        address_warnings::in_load_balancer(ingress)
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::pod_spec::{validate_resource_name, validate_tolerations};
+use crate::resource::pod_spec::{label_deprecation, validate_resource_name, validate_tolerations};
 use crate::resource::{Check, Column, Resource, Strategy, checks};
 use objects::amounts::validate_quantity;
 use objects::fields::{items, map, text};
@@ -53,6 +53,18 @@ impl Strategy for RuntimeClassStrategy {
             }
         }
         errors
+    }
+
+    fn warnings(&self, class: &Value) -> Vec<String> {
+        let labels = map(class, "scheduling.nodeSelector").into_iter().flatten();
+        labels
+            .filter_map(|(label, _)| label_deprecation(label))
+            .map(|advice| format!("scheduling.nodeSelector: {advice}"))
+            .collect()
+    }
+
+    fn update_warnings(&self, class: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(class)
     }
 }
 

@@ -52,6 +52,20 @@ impl Strategy for SliceStrategy {
         errors.extend(devices::validate(items(slice, "spec.devices"), "spec.devices"));
         errors
     }
+
+    fn warnings(&self, slice: &Value) -> Vec<String> {
+        let driver = text(slice, "spec.driver");
+        if !driver.contains(char::is_uppercase) {
+            return Vec::new();
+        }
+        vec![format!(
+            "spec.driver: driver names should be lowercase; {driver:?} contains uppercase characters"
+        )]
+    }
+
+    fn update_warnings(&self, slice: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(slice)
+    }
 }
 
 fn validate_pool(slice: &Value) -> Vec<FieldError> {

@@ -105,6 +105,10 @@ impl Strategy for DriverStrategy {
                 .to_owned(),
         ]
     }
+
+    fn update_warnings(&self, driver: &Value, old: &Value) -> Vec<String> {
+        if same_at(driver, old, "spec.tokenRequests") { Vec::new() } else { self.warnings(driver) }
+    }
 }
 
 fn validate_tokens(driver: &Value) -> Vec<FieldError> {

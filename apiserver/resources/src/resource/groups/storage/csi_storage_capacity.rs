@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resource::{Column, Resource, Strategy, checks};
+use crate::resource::{Column, Resource, Strategy, checks, pod_spec};
 use objects::amounts::validate_quantity;
-use objects::fields::{at, text};
+use objects::fields::{at, map, text};
 use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
@@ -42,6 +42,20 @@ impl Strategy for CapacityStrategy {
         }
         errors.extend(values::unchanged(capacity, old, "storageClassName"));
         errors
+    }
+
+    fn warnings(&self, capacity: &Value) -> Vec<String> {
+        let mut warnings = pod_spec::node_term_warnings(&capacity["nodeTopology"], "nodeTopology");
+        for (label, _) in map(capacity, "nodeTopology.matchLabels").into_iter().flatten() {
+            let advice = pod_spec::label_deprecation(label);
+            warnings
+                .extend(advice.map(|advice| format!("nodeTopology.matchLabels.{label}: {advice}")));
+        }
+        warnings
+    }
+
+    fn update_warnings(&self, capacity: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(capacity)
     }
 }
 

@@ -8,6 +8,8 @@ mod topology;
 mod volume_attachment;
 mod volume_attributes_class;
 
+pub use storage_class::default_storage_class;
+
 use crate::resource::Resource;
 
 pub fn rows() -> Vec<Resource> {

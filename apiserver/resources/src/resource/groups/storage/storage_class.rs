@@ -1,15 +1,21 @@
 //! StorageClass.
 
+use std::cmp::Reverse;
+
 use serde_json::Value;
 
 use super::topology;
-use crate::resource::{Check, Column, Resource, Strategy};
-use objects::fields::{items, map, text};
+use crate::resource::{Check, Column, Resource, Strategy, TableRow, pod_spec};
+use objects::fields::{entry, flag, items, map, text};
 use objects::validation::{FieldError, names, values};
 
 /// Maximum number of parameters, and of bytes in their keys and values.
 const MAX_PARAMETERS: usize = 512;
 const MAX_PARAMETER_BYTES: usize = 256 * 1024;
+const DEFAULT_MARKS: [&str; 2] = [
+    "storageclass.kubernetes.io/is-default-class",
+    "storageclass.beta.kubernetes.io/is-default-class",
+];
 
 pub fn row() -> Resource {
     Resource::row("StorageClass", "storageclasses", StorageClassStrategy)
@@ -35,10 +41,29 @@ pub fn row() -> Resource {
                 .at("volumeBindingMode")
                 .or("Immediate"),
             Column::new("AllowVolumeExpansion", "string", "True if volumes can grow.")
-                .at("allowVolumeExpansion")
-                .or("false"),
+                .by(|class, _| flag(class, "allowVolumeExpansion").into()),
             Column::age(),
         ])
+}
+
+/// The name of the newest default class; of equally old ones, the first by name.
+pub fn default_storage_class<'a>(classes: impl Iterator<Item = &'a Value>) -> Option<&'a str> {
+    let defaults = classes.filter(|class| {
+        DEFAULT_MARKS.iter().any(|mark| entry(class, "metadata.annotations", mark) == Some("true"))
+    });
+    let ranks = defaults.map(|class| {
+        (text(class, "metadata.creationTimestamp"), Reverse(text(class, "metadata.name")))
+    });
+    ranks.max().map(|(_, Reverse(name))| name)
+}
+
+/// Marks the one class that claims get, even if several are annotated.
+fn mark_default(rows: &mut [TableRow]) {
+    let Some(name) = default_storage_class(rows.iter().map(|row| &row.object)) else { return };
+    let name = name.to_owned();
+    if let Some(row) = rows.iter_mut().find(|row| text(&row.object, "metadata.name") == name) {
+        row.cells[0] = format!("{name} (default)").into();
+    }
 }
 
 struct StorageClassStrategy;
@@ -53,6 +78,25 @@ impl Strategy for StorageClassStrategy {
         errors.extend(validate_parameters(class));
         errors.extend(topology::validate(items(class, "allowedTopologies"), "allowedTopologies"));
         errors
+    }
+
+    fn warnings(&self, class: &Value) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (term, path) in values::each(class, "allowedTopologies", "") {
+            for (expression, path) in values::each(term, "matchLabelExpressions", &path) {
+                let advice = pod_spec::label_deprecation(text(expression, "key"));
+                warnings.extend(advice.map(|advice| format!("{path}.key: {advice}")));
+            }
+        }
+        warnings
+    }
+
+    fn update_warnings(&self, class: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(class)
+    }
+
+    fn table_arrangement(&self) -> Option<fn(&mut [TableRow])> {
+        Some(mark_default)
     }
 }
 

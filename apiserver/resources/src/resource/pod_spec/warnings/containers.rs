@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::super::annotations::{APP_ARMOR, SECCOMP};
+use super::super::app_armor::profile_from_annotation;
 use super::super::paths::{every_container, indexed};
 use super::{OLD_SECCOMP, Subject, fraction};
 use objects::fields::{at, has, items, same, text};
@@ -28,21 +29,15 @@ pub(super) fn warnings(subject: &Subject<'_>) -> Vec<String> {
     warnings
 }
 
-/// Warns about a profile that a template only has in an annotation.
+/// Warns about a profile that an annotation names. A pod's field does not prevent the warning, because it
+/// may have been set from the annotation.
 fn app_armor(container: &Value, subject: &Subject<'_>) -> Option<String> {
     let key = format!("{APP_ARMOR}{}", text(container, "name"));
     let annotation = subject.annotation(&key)?;
-    if subject.is_pod || has(container, "securityContext.appArmorProfile") {
+    if !subject.is_pod && has(container, "securityContext.appArmorProfile") {
         return None;
     }
-    let meant = match annotation {
-        "unconfined" => json!({"type": "Unconfined"}),
-        "runtime/default" => json!({"type": "RuntimeDefault"}),
-        other => {
-            let file = other.strip_prefix("localhost/").unwrap_or_default();
-            json!({"type": "Localhost", "localhostProfile": file})
-        }
-    };
+    let meant = profile_from_annotation(annotation).unwrap_or_default();
     let of_pod = at(subject.spec, "securityContext.appArmorProfile");
     (!of_pod.is_some_and(|profile| same(profile, &meant))).then(|| {
         let text = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
@@ -74,6 +69,8 @@ fn hidden_variables(container: &Value, path: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::super::{pod_warnings, template_warnings};
     use super::*;
 
@@ -109,7 +106,7 @@ mod tests {
         );
         // Pods get the field from the annotation.
         let armor = format!("{APP_ARMOR}web");
-        assert_eq!(pod_warnings(&pod(&armor)).len(), 1);
+        assert_eq!(pod_warnings(&pod(&armor)).len(), 2);
         assert_eq!(
             template_warnings(&json!({"template": pod(&armor)}), "template")[0],
             format!(

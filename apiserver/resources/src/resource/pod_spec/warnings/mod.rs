@@ -13,9 +13,12 @@ use serde_json::{Map, Value};
 
 use super::annotations::SECCOMP_POD;
 use super::paths::indexed;
+use crate::resource::address_warnings;
 use objects::amounts;
 use objects::fields::{at, has, items, map, number, text};
-use objects::validation::ip;
+
+pub use node_labels::{label_deprecation, node_term_warnings};
+pub use volumes::{claim_warnings, volume_type_warnings};
 
 const OLD_SECCOMP: &str = "non-functional in v1.27+; use the \"seccompProfile\" field instead";
 const NO_SELECTOR: &str = "a null labelSelector results in matching no pod";
@@ -113,7 +116,8 @@ fn warnings(subject: &Subject<'_>) -> Vec<String> {
         ));
     }
     warnings.extend(selectors(spec, path));
-    warnings.extend(spellings(spec, path));
+    warnings.extend(address_warnings::in_list(spec, "dnsConfig.nameservers", path));
+    warnings.extend(address_warnings::in_ip_fields(spec, "hostAliases", path));
     warnings
 }
 
@@ -159,20 +163,6 @@ fn selectors(spec: &Value, path: &str) -> Vec<String> {
         }
     }
     warnings
-}
-
-fn spellings(spec: &Value, path: &str) -> Vec<String> {
-    let servers = items(spec, "dnsConfig.nameservers").iter().enumerate().map(|(index, server)| {
-        let path = indexed(path, "dnsConfig.nameservers", index);
-        (server.as_str().unwrap_or_default(), path)
-    });
-    let aliases = items(spec, "hostAliases").iter().enumerate();
-    let aliases = aliases
-        .map(|(index, alias)| (text(alias, "ip"), indexed(path, "hostAliases", index) + ".ip"));
-    servers
-        .chain(aliases)
-        .filter_map(|(address, path)| ip::spelling_warning(address, &path))
-        .collect()
 }
 
 #[cfg(test)]

@@ -31,7 +31,8 @@ const OLD_LABELS: [(&str, &str); 8] = [
     ("node-role.kubernetes.io/master", "use \"node-role.kubernetes.io/control-plane\" instead"),
 ];
 
-fn fault(label: &str) -> Option<&'static str> {
+/// What to say about a label that nodes no longer have.
+pub fn label_deprecation(label: &str) -> Option<&'static str> {
     OLD_LABELS.iter().find(|(old, _)| *old == label).map(|(_, text)| *text)
 }
 
@@ -42,11 +43,11 @@ pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
         "affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution";
     let mut warnings = Vec::new();
     for label in map(spec, "nodeSelector").into_iter().flat_map(|selector| selector.keys()) {
-        let text = fault(label);
+        let text = label_deprecation(label);
         warnings.extend(text.map(|text| format!("{path}.nodeSelector[{label}]: {text}")));
     }
     for (index, term) in items(spec, TERMS).iter().enumerate() {
-        warnings.extend(term_warnings(term, false, &indexed(path, TERMS, index)));
+        warnings.extend(node_term_warnings(term, &indexed(path, TERMS, index)));
     }
     for (index, entry) in items(spec, PREFERENCES).iter().enumerate() {
         let path = indexed(path, PREFERENCES, index) + ".preference";
@@ -54,7 +55,9 @@ pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
     }
     for (constraint, path) in values::each(spec, "topologySpreadConstraints", path) {
         let key = text(constraint, "topologyKey");
-        warnings.extend(fault(key).map(|text| format!("{path}.topologyKey: {key} is {text}")));
+        warnings.extend(
+            label_deprecation(key).map(|text| format!("{path}.topologyKey: {key} is {text}")),
+        );
         if !has(constraint, "labelSelector") {
             warnings.push(format!("{path}.labelSelector: {NO_SELECTOR}"));
         }
@@ -62,12 +65,17 @@ pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
     warnings
 }
 
+/// Warnings about the `matchExpressions` of a required term or of a label selector for nodes.
+pub fn node_term_warnings(term: &Value, path: &str) -> Vec<String> {
+    term_warnings(term, false, path)
+}
+
 /// Warnings about a term; values that no label can have are refused in required ones.
 fn term_warnings(term: &Value, with_values: bool, path: &str) -> Vec<String> {
     let mut warnings = Vec::new();
     for (expression, path) in values::each(term, "matchExpressions", path) {
         let key = text(expression, "key");
-        warnings.extend(fault(key).map(|text| format!("{path}.key: {key} is {text}")));
+        warnings.extend(label_deprecation(key).map(|text| format!("{path}.key: {key} is {text}")));
         for (index, value) in items(expression, "values").iter().enumerate().filter(|_| with_values)
         {
             let value = value.as_str().unwrap_or_default();

@@ -7,7 +7,7 @@ use super::{fraction, paths};
 use objects::fields::{at, has, items};
 
 /// Types that are deprecated, with the name that upstream shows.
-const OLD_TYPES: [(&str, &str, &str); 7] = [
+const OLD_TYPES: [(&str, &str, &str); 9] = [
     (
         "photonPersistentDisk",
         "photonPersistentDisk",
@@ -19,6 +19,8 @@ const OLD_TYPES: [(&str, &str, &str); 7] = [
     ("storageos", "storageOS", "deprecated in v1.22, non-functional in v1.25+"),
     ("quobyte", "quobyte", "deprecated in v1.22, non-functional in v1.25+"),
     ("glusterfs", "glusterfs", "deprecated in v1.25, non-functional in v1.26+"),
+    ("cephfs", "cephfs", CEPH),
+    ("rbd", "rbd", CEPH),
 ];
 const CEPH: &str = "deprecated in v1.28, non-functional in v1.31+";
 
@@ -27,21 +29,28 @@ pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
     let mut warnings = Vec::new();
     for (index, volume) in volumes.iter().enumerate() {
         let path = indexed(path, "volumes", index);
-        for (_, shown, text) in OLD_TYPES.into_iter().filter(|(field, ..)| has(volume, field)) {
-            warnings.push(format!("{path}.{shown}: {text}"));
-        }
+        warnings.extend(volume_type_warnings(volume, &path));
         if let Some(claim) = at(volume, "ephemeral.volumeClaimTemplate.spec") {
-            let path = format!("{path}.ephemeral.volumeClaimTemplate.spec");
-            for bound in ["resources.requests", "resources.limits"] {
-                warnings.extend(fraction(claim, bound, "storage", &path));
-            }
-        }
-        for field in ["cephfs", "rbd"].into_iter().filter(|field| has(volume, field)) {
-            warnings.push(format!("{path}.{field}: {CEPH}"));
+            warnings.extend(claim_warnings(
+                claim,
+                &format!("{path}.ephemeral.volumeClaimTemplate.spec"),
+            ));
         }
     }
     warnings.extend(volumes.iter().flat_map(paths::warnings));
     warnings
+}
+
+/// Warnings about the type of a pod's volume, or of a PersistentVolume's spec.
+pub fn volume_type_warnings(volume: &Value, path: &str) -> Vec<String> {
+    let used = OLD_TYPES.into_iter().filter(|(field, ..)| has(volume, field));
+    used.map(|(_, shown, text)| format!("{path}.{shown}: {text}")).collect()
+}
+
+/// Warnings about the spec of a PersistentVolumeClaim or of its template.
+pub fn claim_warnings(spec: &Value, path: &str) -> Vec<String> {
+    let bounds = ["resources.requests", "resources.limits"];
+    bounds.into_iter().filter_map(|bound| fraction(spec, bound, "storage", path)).collect()
 }
 
 #[cfg(test)]
