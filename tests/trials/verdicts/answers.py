@@ -1,94 +1,157 @@
-"""The requests for a seed, and a server's answers without what differs from run to run."""
+"""The requests for a seed, and a server's answers to them."""
 
 import json
-import re
-from collections.abc import Iterator
-from dataclasses import dataclass
-from importlib import import_module
-from pathlib import Path
+from collections.abc import Iterable
 from typing import Any
 
-from changes import Change, changes
+from changes import DROP, Change
+from masks import Answer, steady, steady_table
+from samples import Seed
 from schema import Schema
 from server import Server
 
 from lab import Failure, until
 
-# The status code, and the object or the error's message.
-Answer = tuple[int, Any]
-SEEDS = Path(__file__).resolve().parent / "seeds"
-UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-RECENT = re.compile(r"20[2-9]\d-\d\d-\d\dT[\d:.]+Z")
-# Seeds name addresses and ports outside of these, so that only allocated ones are masked.
-ALLOCATED = re.compile(r'"10\.9[67]\.\d+\.\d+"|(?<=[nN]odePort": )3\d{4}')
 # Text in the last status that the server itself writes.
 SETTLED = {"CustomResourceDefinition": "InitialNamesAccepted", "APIService": "Available", "FlowSchema": "Dangling"}
+# The objects of the kinds that can be listed but not created.
+READ_ONLY = {"v1 ComponentStatus": "/api/v1/componentstatuses/etcd-0"}
 
 
-@dataclass
-class Seed:
-    valid: dict[str, Any]
-
-    def __str__(self) -> str:
-        return f"{self.valid['kind']}/{self.valid['metadata']['name']}"
-
-    def changes(self, schema: Schema) -> list[Change]:
-        found = changes(schema, schema.of(self.valid["apiVersion"], self.valid["kind"]), self.valid)
-        # All kinds share the rules of the rest of the metadata, which the seeds with labels try.
-        is_tried = "labels" in self.valid["metadata"]
-        return [one for one in found if is_tried or one.path[0] != "metadata" or one.path[1:2] == ("name",)]
-
-
-def seeds() -> list[Seed]:
-    yaml = import_module("yaml")
-    documents = [one for path in sorted(SEEDS.glob("*.yaml")) for one in yaml.safe_load_all(path.read_text())]
-    # Anchors share their parts.
-    return [Seed(json.loads(json.dumps(document))) for document in documents]
-
-
-def answers(server: Server, schema: Schema, seed: Seed) -> Iterator[tuple[str, Answer]]:
-    """Dry runs of a create, and then of an update and a status update of the stored seed."""
-    found = server.collection(seed.valid["apiVersion"], seed.valid["kind"])
+def answers(server: Server, schema: Schema, seed: Seed) -> dict[str, Answer]:
+    """The answer to each request, by its name. The seed's objects are deleted afterwards."""
+    others = [create(server, other) for other in seed.beside]
+    kind = (seed.valid["apiVersion"], seed.valid["kind"])
+    # An object beside the seed may be its definition.
+    found = until("the kind", lambda: server.collection(*kind), lambda found: found or not others)
     if not found:
-        yield f"{seed} served", (404, None)
-        return
-    collection, has_status = found
-
-    def tries(verb: str, method: str, path: str, base: dict[str, Any]) -> Iterator[tuple[str, Answer]]:
-        yield f"{seed} {verb} unchanged", steady(*server.ask(method, f"{path}?dryRun=All", base))
-        for change in seed.changes(schema):
-            is_status = change.path[0] == "status"
-            if (is_status == (verb == "status") or not has_status) and (changed := change.applied(base)):
-                yield f"{seed} {verb} {change}", steady(*server.ask(method, f"{path}?dryRun=All", changed))
-
-    yield from tries("create", "POST", collection, seed.valid)
-    code, created = server.ask("POST", collection, seed.valid)
-    # Without these, a failure here would only take the requests below out of the comparison.
-    yield f"{seed} stored", (code, None)
-    if code != 201:
-        if server.is_oracle and server.minor == server.NEWEST:
-            raise Failure(f"the seed {seed} is invalid: {created['message']}")
-        return
-    path = f"{collection}/{seed.valid['metadata']['name']}"
-    code, stored = server.ask("GET", path)
-    yield f"{seed} read", (code, None)
-    if code != 200:  # A review.
-        return
-    if condition := SETTLED.get(seed.valid["kind"]):
-        stored = until("its status", lambda: server.ask("GET", path)[1], lambda found: condition in json.dumps(found))
-    stored["metadata"].pop("managedFields", None)
-    yield from tries("update", "PUT", path, stored)
-    if has_status and "status" in seed.valid:
-        yield from tries("status", "PUT", f"{path}/status", {**stored, "status": seed.valid["status"]})
+        return {f"{seed} served": (404, None)}
+    lifecycle = Lifecycle(server, seed, seed.changes(schema), *found)
+    lifecycle.run()
+    for path in others:
+        server.ask("DELETE", path)
+    return lifecycle.answers
 
 
-def steady(code: int, body: dict[str, Any]) -> Answer:
-    if code >= 300:
-        return code, " ".join(body.get("message", "").split())[:600]
-    metadata = body.get("metadata", {})
-    for name in ("resourceVersion", "managedFields"):
-        metadata.pop(name, None)
-    if (prefix := metadata.get("generateName")) and metadata.get("name", "").startswith(prefix[:58]):
-        metadata["name"] = "GENERATED"
-    text = ALLOCATED.sub('"ALLOCATED"', RECENT.sub("NOW", UID.sub("UID", json.dumps(body))))
-    return code, json.loads(text)
+def read_only_answers(server: Server) -> dict[str, Answer]:
+    return {f"{kind} get": steady_table(*server.table("GET", path), [path.rpartition("/")[2]]) for kind, path in READ_ONLY.items()}
+
+
+def create(server: Server, valid: dict[str, Any]) -> str:
+    found = server.collection(valid["apiVersion"], valid["kind"])
+    if not found or server.ask("POST", found[0], valid)[0] != 201:
+        raise Failure(f"cannot create {valid}")
+    return f"{found[0]}/{valid['metadata']['name']}"
+
+
+class Lifecycle:
+    """Takes a seed from its creation to its deletion, and tries its changes as dry runs at each stage."""
+
+    def __init__(self, server: Server, seed: Seed, changes: list[Change], collection: str, has_status: bool) -> None:
+        self.answers: dict[str, Answer] = {}
+        self._server = server
+        self._seed = seed
+        self._collection = collection
+        self._path = f"{collection}/{seed.valid['metadata']['name']}"
+        self._status = seed.valid.get("status") if has_status else None
+        self._status_changes = [one for one in changes if has_status and one.path[0] == "status"]
+        self._changes = [one for one in changes if not has_status or one.path[0] != "status"]
+
+    def run(self) -> None:
+        self._try("create", self._collection, self._seed.valid, self._changes)
+        if not self._store("stored", "POST", self._collection, self._seed.valid):
+            return
+        if condition := SETTLED.get(self._seed.valid["kind"]):
+            until("its status", self._read, lambda found: condition in json.dumps(found))
+        self._tables("new")
+        effective = self._try("update", self._path, self._read(), self._changes)
+        if condition:
+            # The server would rewrite the status between two updates.
+            self._server.ask("DELETE", self._path)
+            until("its deletion", lambda: self._server.ask("GET", self._path)[0] == 404)
+            return
+        # The last change of each field that sets a value.
+        for first in {one.path: one for one in effective if one.value not in (DROP, None)}.values():
+            self._update_twice(first)
+        if self._status:
+            self._update_status(effective)
+        self._delete()
+
+    def _update_twice(self, first: Change) -> None:
+        """Stores a change, tries the other changes of its field, and then takes it back."""
+        before = self._read()
+        changed = first.applied(before)
+        if not changed or self._server.ask("PUT", self._path, changed)[0] != 200:
+            return
+        stored = self._read()
+        others = [one for one in self._changes if one.path == first.path and one.name not in ("null", "wrong", "64", "long")]
+        self._try(f"after({first}) update", self._path, stored, others)
+        before["metadata"]["resourceVersion"] = stored["metadata"]["resourceVersion"]
+        code, _ = self._server.ask("PUT", self._path, before)
+        self.answers[f"{self._seed} after({first}) update back"] = (code, {})
+        # Some fields keep their value if an update leaves them out.
+        if code != 200 or self._read().get("spec") != before.get("spec"):
+            self._remove()
+            create(self._server, self._seed.valid)
+
+    def _update_status(self, effective: list[Change]) -> None:
+        path = f"{self._path}/status"
+        first = {**self._read(), "status": self._status}
+        self._try("status", path, first, self._status_changes)
+        if self._store("status stored", "PUT", path, first):
+            self._tables("with status")
+            self._try("after(status) status", path, self._read(), self._status_changes)
+            # A status may lock a field. Those that a status unlocks are named by a state.
+            self._try("after(status) update", self._path, self._read(), self._changes if self._seed.state else effective)
+
+    def _delete(self) -> None:
+        self._set_finalizers(["example.com/hold"])
+        code, _ = self._server.ask("DELETE", self._path)
+        self.answers[f"{self._seed} delete"] = (code, {"warning": self._server.warnings})
+        self._tables("deleted")
+        if self._status:
+            self._try("after(delete) status", f"{self._path}/status", self._read(), self._status_changes if self._seed.state else [])
+        self._remove()
+
+    def _try(self, verb: str, path: str, base: dict[str, Any], changes: Iterable[Change]) -> list[Change]:
+        """Sends `base` and each change of it as a dry run. Returns the changes that were accepted and had an effect."""
+
+        def send(name: str, sent: dict[str, Any]) -> Answer:
+            code, body = self._server.table("POST" if verb == "create" else "PUT", f"{path}?dryRun=All&includeObject=Object", sent)
+            answer = steady(code, body, self._server.warnings, base["metadata"].get("generation", 1))
+            self.answers[f"{self._seed} {verb} {name}"] = answer
+            return answer
+
+        unchanged = send("unchanged", base)
+        sent = [(change, send(str(change), changed)) for change in changes if (changed := change.applied(base))]
+        return [change for change, answer in sent if answer[0] < 300 and answer != unchanged]
+
+    def _store(self, name: str, method: str, path: str, sent: dict[str, Any]) -> bool:
+        code, body = self._server.ask(method, path, sent)
+        # Without this answer, a failure would only take the later requests out of the comparison.
+        self.answers[f"{self._seed} {name}"] = steady(code, body, self._server.warnings, sent["metadata"].get("generation", 1))
+        return code < 300
+
+    def _tables(self, stage: str) -> None:
+        """Reads the tables that kubectl asks for."""
+        names = [one["metadata"]["name"] for one in (self._seed.valid, *self._seed.beside)]
+        for verb, path in (("list", self._collection), ("get", self._path), ("scale", f"{self._path}/scale")):
+            self.answers[f"{self._seed} {verb} {stage}"] = steady_table(*self._server.table("GET", path), names)
+
+    def _read(self) -> dict[str, Any]:
+        code, stored = self._server.ask("GET", self._path)
+        if code != 200:
+            raise Failure(f"cannot read {self._seed}: {stored['message']}")
+        stored["metadata"].pop("managedFields", None)
+        return dict(stored)
+
+    def _remove(self) -> None:
+        self._server.ask("DELETE", f"{self._path}?gracePeriodSeconds=0")
+        self._set_finalizers([])
+
+    def _set_finalizers(self, finalizers: list[str]) -> None:
+        """By an update, because upstream cannot patch a ControllerRevision."""
+        code, stored = self._server.ask("GET", self._path)
+        if code == 200:
+            stored["metadata"]["finalizers"] = finalizers
+            self._server.ask("PUT", self._path, stored)

@@ -1,6 +1,7 @@
 """The changes of one field that are tried on a valid object. Pure."""
 
 import copy
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -22,6 +23,7 @@ SCALARS: dict[str, dict[str, Any]] = {
     "time": {"old": "2001-02-03T04:05:06Z"},
     "microtime": {"old": "2001-02-03T04:05:06.000000Z"},
 }
+ADDRESS = re.compile(r"(\d+(?:\.\d+){3})(/\d+)?")
 # The server's own, or part of the request's address.
 UNTOUCHED = {("apiVersion",), ("kind",), ("metadata", "managedFields"), ("metadata", "resourceVersion")}
 
@@ -35,6 +37,15 @@ class Change:
     def __str__(self) -> str:
         steps = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in self.path)
         return f"{steps[1:]} {self.name}"
+
+    def is_in(self, patch: Any) -> bool:
+        """True if a merge patch names the changed field."""
+        try:
+            for step in self.path:
+                patch = patch[step]
+        except (LookupError, TypeError):
+            return False
+        return True
 
     def applied(self, original: dict[str, Any]) -> dict[str, Any] | None:
         """`None` if the object lacks the place, or stays as it is."""
@@ -76,13 +87,24 @@ def changes(schema: Schema, kind: str, value: Any, path: Path = ()) -> Iterator[
             yield from changes(schema, kind[2:], entry, (*path, key))
     else:
         if path:
-            yield from (Change(path, name, other) for name, other in _values(kind).items())
+            yield from (Change(path, name, other) for name, other in (_values(kind) | _similar(value)).items())
         members = schema.fields.get(kind, {}) if isinstance(value, dict) else {}
         for member, member_kind in members.items():
             if (place := (*path, member)) not in UNTOUCHED:
                 yield Change(place, "drop", DROP)
                 yield Change(place, "null", None)
                 yield from changes(schema, member_kind, value.get(member), place)
+                for allowed in filter(None, schema.enums.get((kind, member), [])):
+                    yield Change(place, f"={allowed.replace(' ', '-')}", [allowed] if member_kind.startswith("[]") else allowed)
+
+
+def _similar(value: Any) -> dict[str, Any]:
+    """The opposite of a condition's status, and the forms of an address that cause warnings."""
+    if value in ("True", "False"):
+        return {"opposite": str(value == "False")}
+    if isinstance(value, str) and (address := ADDRESS.fullmatch(value)):
+        return {"zeros": f"0{value}", "uppercase": "FD00::/64" if address[2] else "FD00::1"}
+    return {}
 
 
 def _values(kind: str) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 """The disagreements between two servers' answers, and those that the manual lists. Pure."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -37,9 +38,18 @@ def disagreements(stock: dict[str, Any], ours: dict[str, Any]) -> Iterator[str]:
         if expected != code:
             yield f"{request} => {code}, not {expected}: {own if code >= 300 else theirs if expected >= 300 else ''}"
         elif code < 300:
-            yield from (f"{request} => another object: {one}" for one in differences(theirs, own, ""))
+            yield from (f"{request} => {one}" for one in different_parts(theirs, own))
     for one, other, side in ((stock, ours, "Coracle"), (ours, stock, "upstream")):
         yield from (f"{request} => only by {side}" for request in one.keys() - other.keys() if request.endswith(" served"))
+
+
+def different_parts(theirs: dict[str, Any], own: dict[str, Any]) -> Iterator[str]:
+    for part, words in (("object", "another object"), ("columns", "other columns"), ("row", "another row")):
+        yield from (f"{words}: {one}" for one in differences(theirs.get(part, ...), own.get(part, ...), ""))
+    expected = Counter(theirs.get("warning", []))
+    given = Counter(own.get("warning", []))
+    yield from (f"no warning: {one}" for one in expected - given)
+    yield from (f"a further warning: {one}" for one in given - expected)
 
 
 def differences(theirs: Any, own: Any, path: str) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """The schema table of `lib/kubernetes`, as far as the generator needs it."""
 
+import json
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -12,9 +13,12 @@ class Schema:
     fields: dict[str, dict[str, str]] = field(default_factory=dict)
     # The definition of each `group/version/Kind`.
     kinds: dict[str, str] = field(default_factory=dict)
+    # The allowed values of a definition's field.
+    enums: dict[tuple[str, str], list[str]] = field(default_factory=dict)
 
     def of(self, api_version: str, kind: str) -> str:
-        return self.kinds[f"{api_version}/{kind}" if "/" in api_version else f"/{api_version}/{kind}"]
+        """Empty for a custom resource."""
+        return self.kinds.get(f"{api_version}/{kind}" if "/" in api_version else f"/{api_version}/{kind}", "")
 
 
 def read() -> Schema:
@@ -30,4 +34,8 @@ def read() -> Schema:
             element = kind.lstrip("[]{}")
             prefix = kind.removesuffix(element)
             schema.fields[name][member] = prefix + (package + element if element.startswith(".") else element)
+    for line in (TABLES / "enums.txt").read_text().splitlines():
+        if not line.startswith("#"):
+            name, member, values = line.split(" ", 2)
+            schema.enums[name, member] = json.loads(values)
     return schema

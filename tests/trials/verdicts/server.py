@@ -13,6 +13,7 @@ from typing import Any
 from lab import run, until
 
 TOKEN = "verdicts"
+TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
 
 
 def free_port() -> int:
@@ -30,6 +31,9 @@ class Server(ExitStack):
         self.is_oracle, self.minor, self._binary = stock is not None, minor, binary
         self._program: list[str | Path] = [stock] if stock else [binary, "apiserver"]
         self._port = free_port()
+        self.is_started = False
+        # The `Warning` headers of the last response.
+        self.warnings: list[str] = []
         # The server signs its own certificate.
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -62,11 +66,12 @@ class Server(ExitStack):
             flags.append(f"--emulated-version=1.{self.minor}")
         self._spawn(home / "apiserver.log", *self._program, *flags)
         until("the API server", self._is_ready)
+        self.is_started = True
 
-    def ask(self, method: str, path: str, body: Any = None, user: str = "") -> tuple[int, Any]:
+    def ask(self, method: str, path: str, body: Any = None, user: str = "", accept: str = "application/json") -> tuple[int, Any]:
         """With a `user`, the administrator acts as that one."""
         media = "application/merge-patch+json" if method == "PATCH" else "application/json"
-        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": media}
+        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": media, "Accept": accept}
         if user:
             headers |= {"Impersonate-User": user, "Impersonate-Group": "system:masters"}
         self._connection.request(method, path, json.dumps(body).encode() if body is not None else None, headers)
@@ -76,7 +81,18 @@ class Server(ExitStack):
             self._connection.close()
             return 500, {"message": "the server has hung up"}
         text = response.read()
+        self.warnings = response.headers.get_all("Warning", [])
         return response.status, json.loads(text) if text.startswith(b"{") else {"message": text.decode()}
+
+    def table(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
+        """Asks for a table, or for the object where the server has none."""
+        return self.ask(method, path, body, accept=TABLE)
+
+    def listed_kinds(self) -> set[str]:
+        """The `apiVersion` and name of each kind that can be listed, and so has a table."""
+        roots = [f"/apis/{version['groupVersion']}" for group in self.ask("GET", "/apis")[1]["groups"] for version in group["versions"]]
+        lists = [self.ask("GET", root)[1] for root in ("/api/v1", *roots)]
+        return {f"{one['groupVersion']} {row['kind']}" for one in lists for row in one["resources"] if "list" in row["verbs"]}
 
     def collection(self, api_version: str, kind: str) -> tuple[str, bool] | None:
         """The path of a kind's objects in the default namespace, and whether they have a status."""

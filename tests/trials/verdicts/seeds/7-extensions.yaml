@@ -80,3 +80,33 @@ spec:
     nonResourceRules: [{verbs: [get], nonResourceURLs: [/a]}]
 ---
 {apiVersion: flowcontrol.apiserver.k8s.io/v1, kind: PriorityLevelConfiguration, metadata: {name: robots}, spec: {type: Limited, limited: {limitResponse: {type: Queue, queuing: {queues: 16, handSize: 4}}}}}
+---
+apiVersion: example.com/v1
+kind: Gizmo
+metadata: {name: custom, finalizers: [unqualified]}
+spec: {size: 2, ratio: 0.5, ready: true, since: "2002-01-01T00:00:00Z", parts: [a, b]}
+status: {size: 1, conditions: [{type: Ready, status: "True"}]}
+beside:
+- apiVersion: apiextensions.k8s.io/v1
+  kind: CustomResourceDefinition
+  metadata: {name: gizmos.example.com}
+  spec:
+    group: example.com
+    scope: Namespaced
+    names: {plural: gizmos, kind: Gizmo}
+    versions:
+    - name: v1
+      served: true
+      storage: true
+      deprecated: true
+      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+      subresources: {status: {}, scale: {specReplicasPath: .spec.size, statusReplicasPath: .status.size}}
+      additionalPrinterColumns:
+      - {name: Size, type: integer, format: int32, jsonPath: .spec.size}
+      - {name: Ratio, type: number, priority: 1, jsonPath: .spec.ratio}
+      - {name: Flag, type: boolean, jsonPath: .spec.ready}
+      - {name: Since, type: date, jsonPath: .spec.since}
+      - {name: Parts, type: string, jsonPath: .spec.parts}
+      - {name: Part, type: string, jsonPath: ".spec.parts[*]"}
+      - {name: Mistyped, type: integer, jsonPath: .spec.ready}
+      - {name: Ready, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status'}
