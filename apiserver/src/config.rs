@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,6 +64,8 @@ pub struct Config {
     pub history: journal::Settings,
     /// Bounds the recent changes and the converted objects in the caches.
     pub memory_budget: Budget,
+    /// Converted objects beyond the budget go to a file without a name, in the first of these that is on a disk.
+    pub scratch_directories: Vec<PathBuf>,
     /// Time that watchers get to act before a pod that is deleted at once goes.
     pub head_start: Duration,
     /// Takes the calls of all webhooks that name a Service, for a controller that runs outside of a test cluster.
@@ -101,6 +104,7 @@ impl Config {
             store_quota: DEFAULT_STORE_QUOTA,
             history: journal::Settings::default(),
             memory_budget: Budget::default(),
+            scratch_directories: vec![std::env::temp_dir(), "/var/tmp".into()],
             head_start: Duration::ZERO,
             webhook_route: None,
             resource_metrics: false,

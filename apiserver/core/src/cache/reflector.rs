@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::allowance::Shares;
 use super::contents::Contents;
+use super::forms::FormStore;
 use super::growth::Growth;
 use super::replay::MAX_REPLAYS;
 use super::retention::{self, Aging};
@@ -109,6 +110,10 @@ impl Reflector {
             commands,
             waiting: Mutex::new(waiting),
         }
+    }
+
+    pub fn forms(&self) -> &FormStore {
+        &self.shares.forms
     }
 
     pub fn caches(&self) -> Arc<Caches> {
@@ -370,6 +375,7 @@ impl Reflector {
                     }
                     self.caches().values().for_each(|cache| cache.age_indexes());
                     aging.age(&self.caches(), self.revision(), &self.shares.changes);
+                    self.shares.forms.start_maintenance();
                     continue;
                 }
                 Some(command) = commands.recv() => {

@@ -77,6 +77,7 @@ impl Metrics {
         write_objects(&mut page, registry);
         write_api_services(&mut page, registry);
         self.budget.write(&mut page);
+        registry.reflector.forms().write_metrics(&mut page);
         let name = "apiserver_client_certificate_expiration_seconds";
         let help = "Remaining lifetime of the certificates that authenticated requests.";
         page.family(name, MetricType::Histogram, help).histogram(&[], &self.client_certificates);

@@ -103,6 +103,7 @@ impl ControlPlane {
             resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
             store_quota: cluster_store::maintenance(options).quota().unwrap_or(u64::MAX),
             history: journal(options, data_dir),
+            scratch_directories: vec![data_dir.path().to_owned()],
             shares_store: options.host.is_server,
             server_name: options.host.is_server.then(|| options.host.name.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
