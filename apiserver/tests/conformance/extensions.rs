@@ -277,6 +277,28 @@ async fn conversions_are_bounded_in_objects_and_values() {
 }
 
 #[tokio::test]
+async fn a_page_converts_only_until_it_is_full() {
+    let world = world_with_conversion().await;
+    for at in 0..502 {
+        world
+            .post(WIDGETS, &widget(&format!("a{at:03}"), &json!({"x": at % 501})))
+            .await
+            .expect(201);
+    }
+    let zeros = format!("{WIDGETS_V2}?fieldSelector=spec.X%3D0&limit=2");
+    assert_eq!(names(&world.get(&zeros).await.expect(200)), ["a000", "a501"]);
+
+    // This one sorts last, and its conversion fails.
+    world.post(WIDGETS, &widget("inflated", &json!({"x": 1}))).await.expect(201);
+    let first = world.get(&format!("{WIDGETS_V2}?limit=500")).await.expect(200);
+    assert_eq!(first["metadata"]["remainingItemCount"], 3);
+    let next = format!("{WIDGETS_V2}?limit=2&continue={}", text(&first, "metadata.continue"));
+    let second = world.get(&next).await.expect(200);
+    assert_eq!(names(&second), ["a500", "a501"]);
+    assert_eq!(second["metadata"]["remainingItemCount"], 1);
+}
+
+#[tokio::test]
 async fn a_discovery_document_past_the_limit_is_not_taken() {
     let backend =
         Backend::start(ClientAuth::Optional, |_, _| Response::new(" ".repeat((32 << 20) + 1)))
