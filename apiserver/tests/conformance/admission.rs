@@ -209,6 +209,25 @@ async fn a_create_that_fails_among_others_is_not_charged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_create_is_refused_if_its_namespace_was_deleted_during_a_webhook() {
+    const MAPS: &str = "/api/v1/namespaces/team/configmaps";
+    let world = Arc::new(World::new().await);
+    let named = json!({"metadata": {"name": "team"}});
+    world.post("/api/v1/namespaces", &named).await.expect(201);
+    let server = world.clone();
+    let delete = move |_: &Value| {
+        let deleted = async {
+            server.delete("/api/v1/namespaces/team").await.expect(200);
+            server.get(MAPS).await.expect(200);
+        };
+        tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(deleted));
+    };
+    let webhook = Webhook::answering_after(delete, json!({"allowed": true}), &["configmaps"]).await;
+    webhook.register(&world, "validating", "a").await;
+    world.post(MAPS, &named).await.refused_with(403, "being terminated");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_may_write_the_object_under_review() {
     const PATH: &str = "/api/v1/namespaces/default/configmaps/a";
     let world = Arc::new(World::new().await);

@@ -18,7 +18,7 @@ use super::bounds::{check_length, check_size};
 use super::core::Registry;
 use super::generate_name::ATTEMPTS;
 use super::lines::Place;
-use super::metadata::metadata_mut;
+use super::metadata::{is_deleting, metadata_mut};
 use super::prepare::{
     Edited, Endpoint, Prepared, Stored, check_uid, check_version, match_url, name_prefix,
 };
@@ -113,8 +113,13 @@ impl Registry {
             warnings.clear();
             let wanted = read(warnings)?;
             let has_version = !text(&wanted.object, "metadata.resourceVersion").is_empty();
+            let was_active = self.is_active_namespace(scope.namespace);
             let Prepared { object, mut managed, .. } =
                 self.complete_new(scope, wanted, warnings).await?;
+            // A webhook may outlast the last sweep of the namespace. Admission refuses the next attempt.
+            if was_active && !self.is_active_namespace(scope.namespace) {
+                continue;
+            }
             // As upstream, only the store refuses this, which a dry run does not reach.
             if has_version && !scope.options.dry_run {
                 let message = "resourceVersion should not be set on objects to be created";
@@ -134,6 +139,12 @@ impl Registry {
             }
         }
         Err(self.too_contended(scope))
+    }
+
+    fn is_active_namespace(&self, name: &str) -> bool {
+        let entry = self.resource("", "namespaces").and_then(|all| all.cache.get(name.as_bytes()));
+        let namespace = entry.and_then(|entry| entry.shared_object().ok().flatten());
+        namespace.is_some_and(|namespace| !is_deleting(&namespace))
     }
 
     async fn store_new(
