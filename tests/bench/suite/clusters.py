@@ -1,9 +1,8 @@
 """The two whole clusters of one node: `coracle up`, and the stock parts with kubeadm's command lines."""
 
 import contextlib
-import signal
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 
 import parts
@@ -26,22 +25,15 @@ class Cluster(ABC):
     """The files and images of a cluster, ready for its first start."""
 
     api: Client
-    # The address of its DNS server, and the directory of its store.
+    # The address of its DNS server.
     dns: str
-    store: Path
 
     def __init__(self, lab: Lab, disk: Path) -> None:
         self.host = Node(lab, disk)
-        self.started: list[Process] = []
 
     @abstractmethod
-    def start(self, prefix: Sequence[str] = ()) -> None:
-        """Starts all programs behind the words of `prefix`, and returns when pods can be created."""
-
-    def kill(self) -> None:
-        while self.started:
-            self.started.pop().stop(signal.SIGKILL)
-        self.api.connection.close()
+    def start(self) -> None:
+        """Starts all programs, and returns when pods can be created."""
 
     def await_node(self) -> None:
         def ready() -> bool:
@@ -49,32 +41,31 @@ class Cluster(ABC):
 
         self.host.until("a ready node", ready)
 
-    def _launch(self, prefix: Sequence[str], program: Path, flags: str) -> Process:
-        self.started.append(self.host.launch("env", *prefix, program, *flags.split(), name=program.name))
-        return self.started[-1]
+    def _launch(self, program: Path, flags: str) -> Process:
+        return self.host.launch("env", program, *flags.split(), name=program.name)
 
 
 class Coracle(Cluster):
-    dns, store = "10.96.0.10", Path("/var/lib/coracle/store")
+    dns = "10.96.0.10"
 
     def __init__(self, lab: Lab, disk: Path, binary: Path, flags: str = "--runtime=containers") -> None:
         super().__init__(lab, disk)
-        self._binary, self._flags, self._data = binary, flags, self.store.parent
+        self._binary, self._flags, self._data = binary, flags, Path("/var/lib/coracle")
         self._data.mkdir(mode=0o700)
         parts.write_image()
         run(binary, "image", "import", f"--data-dir={self._data}", "image.tar")
         lab.callback(self.host.remove_pods, binary, self._data)
 
-    def start(self, prefix: Sequence[str] = ()) -> None:
+    def start(self) -> None:
         flags = f"up --data-dir={self._data} --bind-address={ADDRESS} {self._flags}"
-        self._launch(prefix, self._binary, flags).says("ready in", pause=0.005)
+        self._launch(self._binary, flags).says("ready in", pause=0.005)
         self.api = Api(self._data / "admin.kubeconfig")
 
 
 class Stock(Cluster):
     """The parts are processes of the host, where kubeadm would make static pods of most."""
 
-    dns, store = ADDRESS, Path("/var/lib/etcd")
+    dns = ADDRESS
 
     def __init__(self, lab: Lab, disk: Path, setup: Setup) -> None:
         programs = setup.need_peers(*STOCK_PARTS, "kubeadm", "containerd", "ctr", "runc", "iptables")
@@ -91,20 +82,18 @@ class Stock(Cluster):
         self._flags["kube-controller-manager"] += f" {parts.STOCK_CONTROLLER_MANAGER}"
         # As in kind: by default it takes no pods where the disk is 85 % full.
         self._flags["kubelet"] += " --eviction-hard=nodefs.available<0% --image-gc-high-threshold=100"
-        self.api, self._granted = Api("super-admin.conf"), False
+        self.api = Api("super-admin.conf")
 
-    def start(self, prefix: Sequence[str] = ()) -> None:
+    def start(self) -> None:
         first = ["etcd", "kube-apiserver"]
         for name in first:
-            self._launch(prefix, Path("bin", name), self._flags[name])
+            self._launch(Path("bin", name), self._flags[name])
         self.host.until("/readyz", lambda: self.api.send("GET", "/readyz"))
-        if not self._granted:
-            parts.grant_roles(self.api)
-            self._granted = True
+        parts.grant_roles(self.api)
         # They would wait longer for the API by their own back-off.
         for name in STOCK_PARTS:
             if name not in first:
-                self._launch(prefix, Path("bin", name), self._flags[name])
+                self._launch(Path("bin", name), self._flags[name])
         self.host.until("the default account", lambda: self.api.get(f"{DEFAULT}/serviceaccounts/default"))
 
 

@@ -7,7 +7,7 @@ from .results import Outcome, Results
 
 @dataclass
 class Excerpt:
-    # For each row, the names of its figures with their labels on the page.
+    # For each row, the names of its figures with their labels on the page. Without labels, all are shown.
     labels: dict[str, dict[str, str]]
     # The peer's name in the heading, and the program whose version follows it.
     peer: tuple[str, str] | None = None
@@ -17,11 +17,14 @@ class Excerpt:
     def of(self, results: Results) -> Outcome:
         shown = Outcome()
         if self.peer:
-            shown.peer = f"{self.peer[0]} {results.versions.get(self.peer[1], '')}".strip()
+            versions = results.run_of(next(iter(self.labels))).versions
+            shown.peer = f"{self.peer[0]} {versions.get(self.peer[1], '')}".strip()
         for name, labels in self.labels.items():
             row = results.row(name)
             shown.missing += row.missing
             shown.failures += row.failures
+            if not labels:
+                shown.figures += row.figures
             for wanted, label in labels.items():
                 found = [one for one in row.figures if one.name == wanted and self.unit in (None, one.unit)]
                 shown.figures += [replace(one, name=label) for one in found]
@@ -57,6 +60,8 @@ EXCERPTS = {
             }
         }
     ),
+    "clients": Excerpt({"clients": {}}, UPSTREAM),
+    "growth": Excerpt({"growth": {}}),
     "api": Excerpt(
         {
             "api": {
@@ -71,18 +76,7 @@ EXCERPTS = {
         },
         UPSTREAM,
     ),
-    "store": Excerpt(
-        {
-            "one-client": {
-                "puts, one member": "puts, 1 client, 1 member",
-                "puts, 3 members": "puts, 1 client, 3 members",
-                "gets, 3 members": "gets, 1 client, 3 members",
-            },
-            "store-three": {"put-100-256B": "puts, 100 clients, 3 members", "get-100": "gets, 100 clients, 3 members"},
-        },
-        ETCD,
-        "per s",
-    ),
+    "store": Excerpt({"store": {}}, ETCD),
     "failover": Excerpt(
         {"failover": {"leader killed to next write": "leader killed", "leader stopped to next write": "leader hangs"}},
         ETCD,

@@ -1,4 +1,4 @@
-"""Rows on the cost of a whole cluster: its start, its rest, a pod, large updates, and memory after churn."""
+"""Rows on the cost of a whole cluster: its start, its rest, and a pod."""
 
 import base64
 import random
@@ -12,19 +12,16 @@ from lab.api import Client
 from lab.disk import Disk
 
 from . import usage
-from .clusters import DEFAULT, DEPLOYMENTS, Cluster, Coracle, Make, beside_stock, deploy, ready_replicas, web_pod
+from .clusters import DEFAULT, Cluster, Make, beside_stock, deploy, ready_replicas, web_pod
 from .results import Outcome, Side
-from .setup import Setup, Unavailable, ensure, private_copy
+from .setup import Setup, Unavailable
 
 STARTS = 3
 # Seconds. Work that a start or a burst has left behind ends within the first, and the kernel writes dirty pages.
 SETTLE, IDLE_WINDOW = 15, 60
 # Seconds after which the short-lived processes of a start, such as runc and iptables, have ended.
 HELPERS_END = 5
-SECRETS, PODS, UPDATES, HOLLOW_PODS = 10_000, 10, 113, 5_000
-PODS_OF_A_NODE = 110
-# History goes with the second compaction after a write, and they are five minutes apart.
-LONG_AFTER = 11 * 60
+SECRETS, PODS = 10_000, 10
 # Seconds for an answer in the lab. A packet that comes before the rules of its Service gets none.
 PROBE_TIMEOUT = 0.05
 
@@ -131,59 +128,3 @@ def pod_overhead(setup: Setup) -> Outcome:
             }
 
     return beside_stock(setup, measure)
-
-
-def large_updates(setup: Setup) -> Outcome:
-    def measure(make: Make) -> Side:
-        with Lab() as lab:
-            cluster, updates, size = make(lab, lab.work), setup.count(UPDATES), 1_000_000
-            cluster.start()
-            cluster.await_node()
-            cluster.api.create(f"{DEFAULT}/configmaps", "large")
-            setup.wait(SETTLE)
-            pids = usage.lab_processes()
-            memory, files, written = usage.memory(pids), usage.disk_bytes(cluster.store), usage.bytes_written(pids)
-            most = files
-            for number in range(updates):
-                body = {"metadata": {"name": "large"}, "data": {"text": noise(size, number)}}
-                cluster.api.send("PUT", f"{DEFAULT}/configmaps/large", body)
-                most = max(most, usage.disk_bytes(cluster.store))
-            for _ in range(SETTLE * 10):
-                setup.wait(0.1)
-                most = max(most, usage.disk_bytes(cluster.store))
-            return {
-                ("memory before", "MiB"): memory,
-                (f"memory after {updates} updates of 1 MB", "MiB"): usage.memory(pids),
-                ("private memory after them", "MiB"): usage.own_memory(pids),
-                ("peak of RSS", "MiB"): usage.peak_memory(pids),
-                ("files of the store before", "MB"): files / 1e6,
-                ("files of the store after", "MB"): usage.disk_bytes(cluster.store) / 1e6,
-                ("files of the store at most", "MB"): most / 1e6,
-                ("writes of the processes", "MB"): (usage.bytes_written(pids) - written) / 1e6,
-            }
-
-    return beside_stock(setup, measure)
-
-
-def after_churn(setup: Setup, nodes: int) -> Outcome:
-    setup.need("busybox")
-    with Lab() as lab:
-        binary, pods = private_copy(setup.coracle, lab.work / "bin"), setup.count(HOLLOW_PODS)
-        cluster = Coracle(lab, lab.work, binary, f"--runtime=hollow --nodes={nodes}")
-        cluster.start()
-        setup.wait(SETTLE)
-        pids, api = usage.lab_processes(), cluster.api
-        figures: Side = {("private memory before", "MiB"): usage.own_memory(pids)}
-        deploy(api, web_pod(), pods)
-        until("the pods", lambda: api.get(f"{DEPLOYMENTS}/web")["status"].get("replicas") == pods)
-        until("the pods that fit", lambda: ready_replicas(api) == min(pods, nodes * PODS_OF_A_NODE))
-        figures[f"with {pods:,} simulated pods", "MiB"] = usage.own_memory(pids)
-        api.send("DELETE", f"{DEPLOYMENTS}/web")
-        until("the end of the pods", lambda: not api.get(f"{DEFAULT}/pods?limit=1")["items"])
-        figures["when they are gone", "MiB"] = usage.own_memory(pids)
-        setup.resting()
-        for earlier, later in [(0, 60), (60, LONG_AFTER)]:
-            setup.wait(later - earlier)
-            figures[f"{setup.seconds(later):,.0f} s later", "MiB"] = usage.own_memory(pids)
-        ensure(cluster.started[0].poll() is None, "the cluster has ended")
-        return Outcome.of(figures)

@@ -3,7 +3,6 @@
 import json
 import math
 import re
-import statistics
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,7 +17,6 @@ from .setup import ROOT, Setup
 
 # Seconds for one program, of which the envelope takes longest.
 TIMEOUT = 2 * 3600
-SECONDS = {"s": 1, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 
 
 def table(text: str) -> list[list[str]]:
@@ -37,12 +35,6 @@ def table(text: str) -> list[list[str]]:
 def medians(text: str) -> Side:
     """The figures of tables with the columns figure, min, median, max and unit."""
     return {(name, unit): float(median) for name, _, median, _, unit in table(text)}
-
-
-def duration(text: str, unit: str) -> float:
-    """A duration as Rust prints it, in a unit."""
-    number, given = matches(r"([\d.]+) ?(s|ms|µs|ns)\b", text)[0]
-    return float(number) * SECONDS[given] / SECONDS[unit]
 
 
 def matches(pattern: str, text: str) -> list[tuple[str, ...]]:
@@ -67,22 +59,6 @@ def bench(setup: Setup, line: str, *more: Word) -> list[Word]:
     return [*setup.need("bench"), f"--binary={setup.coracle}", *line.split(), *more]
 
 
-def start(setup: Setup) -> Outcome:
-    setup.need("kubectl")
-    runs = f"--runs={setup.count(5)}"
-    started = medians(_alone(*bench(setup, f"startup {runs} --idle-seconds=1")))
-    # The row `idle` has those.
-    figures: Side = {key: value for key, value in started.items() if not key[0].startswith("idle")}
-    return Outcome.of(figures | medians(_alone(*bench(setup, f"pods {runs}"))))
-
-
-def hollow_pods(setup: Setup) -> Outcome:
-    setup.need("kubectl")
-    command: list[Word] = [ROOT / "tests/bench/hollow-pods", setup.coracle, str(pods := setup.count(5000))]
-    rates = [float(matches(r"(\d+) pods per second", _alone(*command))[0][0]) for _ in range(setup.count(3))]
-    return Outcome.of({(f"{pods:,} simulated pods, from a Deployment to ready", "per s"): statistics.median(rates)})
-
-
 def api(setup: Setup) -> Outcome:
     with isolated():
         for program in setup.need_peers("etcd", "kube-apiserver"):
@@ -93,54 +69,6 @@ def api(setup: Setup) -> Outcome:
         name, unit = label.rsplit(", ", 1)
         figures.append(Figure(name, unit, float(ours), float(theirs)))
     return Outcome(figures, "upstream")
-
-
-def flood(setup: Setup) -> Outcome:
-    figures: Side = {}
-    for name, alone, flooded, _, served, _ in table(_alone(*bench(setup, f"flood --seconds={setup.count(10)}"))):
-        figures[name, "ms at p99, alone"] = duration(alone, "ms")
-        figures[name, "ms at p99, in the flood"] = duration(flooded, "ms")
-        figures[name, "per s of the flood"] = float(served)
-    return Outcome.of(figures)
-
-
-def rbac(setup: Setup) -> Outcome:
-    lines = matches(r"^(.+): (\d+ ns) a check", run(*setup.need("rbac_cost")))
-    return Outcome.of({(f"one RBAC check among {name}", "µs"): duration(time, "µs") for name, time in lines})
-
-
-def store(setup: Setup, flags: str) -> Outcome:
-    etcd = setup.need_peers("etcd")[0]
-    line = f"compare --dir=. --repeats=1 --output=json {flags}"
-    results = json.loads(_alone(*bench(setup, line, f"--etcd={etcd}")))
-    rates = {"per_second": "per s", "p99": "ms at p99", "cpu_per_1000": "CPU µs each"}
-    costs = {
-        "ready_seconds": ("start to the first answer", "s"),
-        "idle_mib": ("idle memory (RSS)", "MiB"),
-        "idle_cpu": ("idle CPU", "% of a core"),
-        "full_mib": ("memory after 100,000 puts of 1 KiB", "MiB"),
-        "full_peak_mib": ("its peak on the way", "MiB"),
-        "disk_mib": ("files after those puts", "MiB"),
-    }
-
-    def side(name: str) -> Side:
-        figures: Side = {}
-        for row in results[name]["rows"]:
-            row["cpu_per_1000"] *= 1000
-            figures |= {(row["row"], unit): row[field] for field, unit in rates.items()}
-        if totals := results[name]["figures"]:
-            figures |= {key: totals[field] for field, key in costs.items()}
-        return figures
-
-    return Outcome.of(side("coracle"), side("etcd"), "etcd")
-
-
-def wal(setup: Setup) -> Outcome:
-    rows = table(_alone(*bench(setup, f"wal --dir=. --seconds={setup.seconds(3)}")))
-    return Outcome(
-        [Figure(f"{count} appending", "per s", float(ours), float(log)) for count, log, ours, _ in rows],
-        "its log alone",
-    )
 
 
 def failover(setup: Setup) -> Outcome:
@@ -165,41 +93,6 @@ def server_loss(setup: Setup) -> Outcome:
     return Outcome.of(figures)
 
 
-def nftables(setup: Setup) -> Outcome:
-    figures: Side = {}
-    for services in (setup.count(10_000), setup.count(44_000)):
-        output = run(*setup.need("scale"), "nftables", str(services))
-        whole, further = matches(r"Services in (\S+), one more in (\S+)", output)[0]
-        figures[f"{services:,} Services into nftables", "s"] = duration(whole, "s")
-        figures[f"one more beside {services:,}", "ms"] = duration(further, "ms")
-    return Outcome.of(figures)
-
-
-def egress(setup: Setup) -> Outcome:
-    setup.need("iperf3", "kubectl", "jq")
-    # Its user has no way into the row's directory.
-    settings = ["--unset=TMPDIR", f"DURATION={setup.count(5)}"]
-    output = run("env", *settings, ROOT / "tests/bench/egress", setup.coracle, timeout=TIMEOUT)
-    ways = ["one stream out", "one stream in", "16 streams out", "16 streams in"]
-    rates = {line[0]: line[1:] for line in matches(r"^(coracle|slirp \d+)" + r" +(\d+\.\d+)" * len(ways), output)}
-
-    def side(name: str) -> Side:
-        return {(way, "Gbit/s"): float(rate) for way, rate in zip(ways, rates[name], strict=True)}
-
-    if "slirp 65520" not in rates:
-        return Outcome(Outcome.of(side("coracle")).figures, missing=["slirp4netns: it is not installed"])
-    return Outcome.of(side("coracle"), side("slirp 65520"), "slirp4netns")
-
-
-def pod_network(setup: Setup) -> Outcome:
-    setup.need("iperf3", "kubectl", "nft")
-    settings = [f"CORACLE={setup.coracle}", f"DURATION={setup.count(2)}"]
-    (_, plain, _), *rows = table(run("env", *settings, ROOT / "tests/trials/network/throughput", timeout=TIMEOUT))
-    return Outcome(
-        [Figure(f"`{name}`", "Gbit/s", float(rate), float(plain)) for name, rate, _ in rows], "the plain link"
-    )
-
-
 def _phases(setup: Setup, nodes: int, pods: int) -> Side:
     sizes = f"--nodes={setup.count(nodes, 3)} --pods={setup.count(pods)} --churn={math.ceil(setup.seconds(60))}"
     with isolated():
@@ -218,10 +111,6 @@ def _phases(setup: Setup, nodes: int, pods: int) -> Side:
     return figures | {
         (f"p99 of {kind} in the churn", "ms"): phases["churn"][kind]["p99_ms"] for kind in ["writes", "lists"]
     }
-
-
-def many_pods(setup: Setup) -> Outcome:
-    return Outcome.of(_phases(setup, 100, 10_000))
 
 
 def envelope(setup: Setup) -> Outcome:

@@ -27,7 +27,6 @@ VERSION_FLAGS = {
     "runc": "--version",
     "coredns": "--version",
     "kubectl": "version --client",
-    "slirp4netns": "--version",
 }
 
 

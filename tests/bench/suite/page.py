@@ -47,8 +47,12 @@ def methods(root: Path) -> dict[str, str]:
 def published(results: Results, root: Path) -> Results:
     """The results with each row's method, and with the separate rows of the committed file."""
     texts = methods(root)
-    rows = {name: replace(row, method=texts[name]) for name, row in results.rows.items()}
-    return replace(results, rows=rows, separate=Results.load(root / RESULTS).separate | results.separate)
+
+    def described(run: Results) -> Results:
+        rows = {name: replace(row, method=texts[name]) for name, row in run.rows.items() if name in texts}
+        return replace(run, rows=rows, added=[described(later) for later in run.added])
+
+    return replace(described(results), separate=Results.load(root / RESULTS).separate | results.separate)
 
 
 def _chart(results: Results, name: str) -> str | None:
@@ -66,12 +70,17 @@ def _chart(results: Results, name: str) -> str | None:
     return charts.bars(title, peer, figures) if figures else None
 
 
-def _machine(results: Results) -> str:
+def _setup(results: Results, heading: str) -> str:
     facts = {name: fact for name, fact in (results.machine | results.build).items() if name in FACTS}
     facts["peers"] = ", ".join(f"{name} {version}" for name, version in results.versions.items()) or "none"
     if results.reductions:
         facts["**a reduced run**"] = ", ".join(f"`{flag}`" for flag in results.reductions)
-    return table(["setup", ""], facts.items())
+    return table([heading, ""], facts.items())
+
+
+def _machine(results: Results) -> str:
+    added = [_setup(run, "setup of " + ", ".join(f"`{name}`" for name in run.rows)) for run in results.added]
+    return "\n\n".join([_setup(results, "setup"), *added])
 
 
 def _picture(name: str) -> Path:

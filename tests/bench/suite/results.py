@@ -2,9 +2,9 @@
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import Self
+from typing import Any, Self
 
 # A measurement, or a few words in its place.
 Value = float | str
@@ -66,9 +66,23 @@ class Results:
     rows: dict[str, Outcome] = field(default_factory=dict)
     # Rows that other commands than `run` measure.
     separate: dict[str, Outcome] = field(default_factory=dict)
+    # Later runs of some rows, each with its own machine and build. No row is in two runs.
+    added: list["Results"] = field(default_factory=list)
+
+    def run_of(self, name: str) -> "Results":
+        return next((run for run in self.added if name in run.rows), self)
+
+    def plus(self, later: "Results") -> "Results":
+        """These results, with the rows of a later run in place of their former figures."""
+        first, *others = (
+            replace(run, rows={name: row for name, row in run.rows.items() if name not in later.rows})
+            for run in [self, *self.added]
+        )
+        return replace(first, added=[run for run in [*others, later] if run.rows])
 
     def row(self, name: str) -> Outcome:
-        return (self.rows | self.separate).get(name) or Outcome(missing=[f"the run left the row `{name}` out"])
+        rows = self.run_of(name).rows | self.separate
+        return rows.get(name) or Outcome(missing=[f"the run left the row `{name}` out"])
 
     def save(self, path: Path) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -78,7 +92,11 @@ class Results:
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        fields = json.loads(path.read_text())
+        return cls._from_json(json.loads(path.read_text()))
+
+    @classmethod
+    def _from_json(cls, fields: dict[str, Any]) -> Self:
+        fields["added"] = [cls._from_json(run) for run in fields.get("added", [])]
         for key, rows in [("rows", fields["rows"]), ("separate", fields.get("separate", {}))]:
             fields[key] = {
                 name: Outcome(**row | {"figures": [Figure(**figure) for figure in row["figures"]]})

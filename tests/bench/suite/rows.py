@@ -9,39 +9,20 @@ from multiprocessing.connection import Connection
 
 from lab.api import ERRORS
 
-from . import capped, footprint, instruments, one_client, services, soak
+from . import api_clients, footprint, instruments, services, soak, store
 from .results import Outcome
 from .setup import Setup, Unavailable
 
 ROWS: dict[str, Callable[[Setup], Outcome]] = {
-    # These are first because the next rows run during their long wait.
-    "after-churn": lambda setup: footprint.after_churn(setup, setup.count(100)),
-    "after-churn-one-node": lambda setup: footprint.after_churn(setup, 1),
     "first-answer": footprint.first_answer,
     "idle": footprint.idle,
     "pod-overhead": footprint.pod_overhead,
-    "large-updates": footprint.large_updates,
-    "start": instruments.start,
-    "hollow-pods": instruments.hollow_pods,
-    "many-pods": instruments.many_pods,
-    "capped-store": capped.store,
-    "capped-up": capped.up,
     "server-loss": instruments.server_loss,
+    "clients": api_clients.clients,
+    "growth": api_clients.growth,
     "api": instruments.api,
-    "flood": instruments.flood,
-    "rbac": instruments.rbac,
-    "copy": services.copy,
     "dns": services.dns,
-    "nftables": instruments.nftables,
-    "egress": instruments.egress,
-    "pod-network": instruments.pod_network,
-    "store": lambda setup: instruments.store(setup, f"--plain --scale={setup.scale / 2}"),
-    "store-tls": lambda setup: instruments.store(setup, f"--no-figures --scale={setup.scale / 2}"),
-    "store-three": lambda setup: instruments.store(
-        setup, f"--plain --members=3 --no-figures --scale={setup.scale / 5}"
-    ),
-    "one-client": one_client.one_client,
-    "wal": instruments.wal,
+    "store": store.store,
     "failover": instruments.failover,
     "envelope": instruments.envelope,
     "small-servers": soak.small_servers,
@@ -51,7 +32,6 @@ ROWS: dict[str, Callable[[Setup], Outcome]] = {
 def _work(name: str, setup: Setup, pipe: Connection) -> None:
     began = time.monotonic()
     os.setsid()  # Ctrl-C comes once, from `stop`.
-    setup.resting = lambda: pipe.send(None)
     try:
         with tempfile.TemporaryDirectory(prefix=f"{name}-") as scratch:
             tempfile.tempdir = os.environ["TMPDIR"] = os.environ["HOME"] = scratch
@@ -76,17 +56,13 @@ class Running:
         self._process = multiprocessing.get_context("fork").Process(target=_work, args=(name, setup, end))
         self._process.start()
         end.close()
-        self.rests = False
 
-    def wait(self) -> Outcome | None:
-        """None if the row has begun to rest; the next call then waits for its end."""
+    def wait(self) -> Outcome:
         try:
-            outcome: Outcome | None = self._pipe.recv()
+            outcome: Outcome = self._pipe.recv()
         except EOFError:
             outcome = Outcome(failures=["its process has ended without a result"])
-        self.rests = outcome is None
-        if outcome:
-            self._process.join()
+        self._process.join()
         return outcome
 
     def stop(self) -> None:

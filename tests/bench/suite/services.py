@@ -1,20 +1,15 @@
-"""Rows on the services of a running cluster: streams into and out of a pod, and DNS beside CoreDNS."""
+"""The row of the cluster's DNS beside CoreDNS."""
 
-import filecmp
-import os
-import statistics
-import time
 from pathlib import Path
 
 from lab import Lab, run
-from lab.commands import Word
 
 from .clusters import DEFAULT, Coracle, beside
 from .instruments import TIMEOUT, bench, medians
 from .results import Outcome, Side
-from .setup import Setup, ensure
+from .setup import Setup
 
-COPY_MIB, COPIES, SERVICES, QUERIES = 500, 3, 1000, 100_000
+SERVICES, QUERIES = 1000, 100_000
 KUBECONFIG = "/var/lib/coracle/admin.kubeconfig"
 COREFILE = f""".:1053 {{
     bind 127.0.0.1
@@ -28,29 +23,6 @@ COREFILE = f""".:1053 {{
     loadbalance
 }}
 """
-
-
-def copy(setup: Setup) -> Outcome:
-    command: list[Word] = [setup.need("kubectl", "busybox")[0], f"--kubeconfig={KUBECONFIG}", "--cache-dir=cache"]
-
-    def kubectl(line: str) -> float:
-        began = time.monotonic()
-        run(*command, *line.split())
-        return time.monotonic() - began
-
-    with Lab() as lab:
-        Coracle(lab, lab.work, setup.coracle).start()
-        kubectl("run hello --image=coracle/hello:1")
-        kubectl("wait --for=condition=Ready pod/hello")
-        size = Path("file").write_bytes(os.urandom(setup.count(COPY_MIB) << 20))
-        inward, outward = [], []
-        for _ in range(setup.count(COPIES)):
-            inward.append(kubectl("cp file hello:/tmp/file"))
-            outward.append(kubectl("cp hello:/tmp/file copy"))
-            ensure(filecmp.cmp("file", "copy", shallow=False), "the copy differs")
-            kubectl("exec hello -- rm /tmp/file")
-    ways = {f"`kubectl cp` of {size >> 20} MiB into a pod": inward, "out of the pod": outward}
-    return Outcome.of({(name, "MB/s"): size / 1e6 / statistics.median(times) for name, times in ways.items()})
 
 
 def dns(setup: Setup) -> Outcome:

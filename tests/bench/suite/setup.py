@@ -3,7 +3,6 @@
 import os
 import shutil
 import time
-from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,8 +28,11 @@ class Setup:
     time_scale: float
     minutes: float
     with_peers: bool
-    # A row calls it when only a long wait is left, during which other rows may run.
-    resting: Callable[[], None] = lambda: None
+    rounds: int
+    # For `api-clients`: prefixes of the workloads to run, a factor for their operations, and perf's directory.
+    workloads: list[str]
+    operations: float
+    profiles: Path | None
 
     def find(self, name: str) -> Path | None:
         found = shutil.which(name, path=os.pathsep.join([*map(str, self.folders), os.environ["PATH"]]))

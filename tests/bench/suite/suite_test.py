@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 from lab import Failure
 from lab.api import Client
 
-from . import instruments, page, soak
+from . import api_clients, instruments, page, soak
 from .excerpts import EXCERPTS
 from .results import Figure, Outcome, Results
 from .rows import ROWS
@@ -23,15 +23,37 @@ class Page(unittest.TestCase):
     def test_the_page_shows_each_excerpt_and_chart_once(self) -> None:
         self.assertCountEqual(page.names_in((ROOT / page.PAGE).read_text()), [*EXCERPTS, *page.CHARTS, "machine"])
 
+    def test_the_page_shows_or_cites_each_row(self) -> None:
+        shown = {name for excerpt in EXCERPTS.values() for name in excerpt.labels}
+        for name in ROWS.keys() - shown:
+            self.assertIn(f"the row `{name}`", (ROOT / page.PAGE).read_text())
+
+    def test_added_rows_have_their_own_setup_and_leave_the_others(self) -> None:
+        def measured(version: str, *names: str) -> Results:
+            rows = {name: Outcome([Figure(f"{name} at {version}", "s", 1, 2)]) for name in names}
+            return Results("today", {"CPU": f"cores {version}"}, {}, {"etcd": version}, [], rows)
+
+        results = measured("v1", "clients", "store").plus(measured("v2", "store")).plus(measured("v3", "store"))
+        results = page.published(results, ROOT)
+        text = page.render(results, ROOT)[page.PAGE]
+        for wanted in ["clients at v1", "store at v3", "| etcd v3 | ratio", "cores v1", "cores v3", "setup of `store`"]:
+            self.assertIn(wanted, text)
+        self.assertNotIn("cores v2", text)
+        self.assertEqual(list(results.rows), ["clients"])
+        self.assertTrue(results.row("store").method)
+        with tempfile.TemporaryDirectory() as directory:
+            results.save(Path(directory, "results"))
+            self.assertEqual(Results.load(Path(directory, "results")), results)
+
     def test_each_row_has_a_method(self) -> None:
         self.assertCountEqual(page.methods(ROOT), ROWS)
         committed = Results.load(ROOT / page.RESULTS)
         self.assertEqual(page.published(committed, ROOT), committed, f"run tests/bench/publish {page.RESULTS}")
 
     def test_a_new_run_gets_its_methods_and_keeps_the_separate_rows(self) -> None:
-        results = page.published(Results("today", {}, {}, {}, [], {"wal": Outcome()}), ROOT)
-        self.assertEqual(list(results.rows), ["wal"])
-        self.assertIn("bench wal", results.row("wal").method)
+        results = page.published(Results("today", {}, {}, {}, [], {"failover": Outcome()}), ROOT)
+        self.assertEqual(list(results.rows), ["failover"])
+        self.assertIn("bench failover", results.row("failover").method)
         self.assertTrue(results.row("test-clusters").figures)
 
     def test_pages_and_charts_are_those_of_the_committed_results(self) -> None:
@@ -102,8 +124,35 @@ class Figures(unittest.TestCase):
         heading = "\n### Title\n\n| figure | min | median | max | unit |\n|---|---|---|---|---|\n"
         text = f"{heading}| a | 1 | 2 | 3 | s |\n{heading}| b | | **4** | | MiB |\n"
         self.assertEqual(instruments.medians(text), {("a", "s"): 2, ("b", "MiB"): 4})
-        self.assertAlmostEqual(instruments.duration("250.00µs", "ms"), 0.25)
         self.assertRaises(Failure, instruments.table, "an error")
+
+
+def workload(name: str, *cpu: float, failure: str = "", stalled: float = 0) -> api_clients.Workload:
+    totals = [{"operations": 1000, "seconds": 2, "cpu": seconds, "stalled": stalled} for seconds in cpu]
+    return {"name": name, "label": name, "totals": totals, "failure": failure}
+
+
+class Rankings(unittest.TestCase):
+    def test_the_worst_workload_is_first_and_the_mean_last(self) -> None:
+        outcome = api_clients.compared([workload("get", 1, 8), workload("4000 pods", 4, 2)], "upstream")
+        self.assertEqual(
+            markdown(outcome).splitlines()[2:],
+            [
+                "| 4,000 pods | 4.00 | 2.00 | **0.50** | 500 | 500 | **1.00** |",
+                "| get | 1.00 | 8.00 | **8.00** | 500 | 500 | **1.00** |",
+                "| **geometric mean** | 2.00 | 4.00 | **2.00** | 500 | 500 | **1.00** |",
+            ],
+        )
+
+    def test_a_failed_workload_leaves_no_mean(self) -> None:
+        outcome = api_clients.compared([workload("get", 1, 8), workload("list", failure="empty")], "upstream")
+        self.assertEqual({figure.name for figure in outcome.figures}, {"get"})
+        self.assertEqual(outcome.failures, ["list: empty"])
+
+    def test_the_steepest_growth_is_first_and_a_stall_counts_in_place_of_cpu_time(self) -> None:
+        outcome = api_clients.grown([workload("load", 9, 1, stalled=5), workload("page", 6, 2)])
+        lines = ["| page, CPU ms | 2.00 | 6.00 | 3.00 |", "| load, ms | 5.00 | 5.00 | 1.00 |"]
+        self.assertEqual(markdown(outcome).splitlines()[2:], lines)
 
 
 class Maps(Client):

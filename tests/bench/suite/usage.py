@@ -36,11 +36,6 @@ def own_memory(pids: Iterable[str]) -> float:
     return _total(pids, "smaps_rollup", "Pss_Anon", "Pss_Shmem") / 1024
 
 
-def peak_memory(pids: Iterable[str]) -> float:
-    """The sum of the peaks of RSS, in MiB."""
-    return _total(pids, "status", "VmHWM") / 1024
-
-
 def bytes_written(pids: Iterable[str]) -> int:
     """The pages of files that they have made dirty, without the file system's journal."""
     return _total(pids, "io", "write_bytes")
