@@ -34,7 +34,7 @@ func growthWorkloads(s scale) []workload {
 	add("writers", "patch one ConfigMap, N clients", maxWriters/10, manyPods, 400, writersOfOneObject(many.namespace, maxWriters/10))
 
 	limited := newPods("limited", s.times(200))
-	add("quota", "create a pod under a quota beside N pods", limited.count, &fixture{limited.loadWithQuota}, 20, limited.createUnderQuota)
+	add("quota", "create a pod under a quota beside N pods", limited.count, &fixture{limited.loadWithQuota}, 5, limited.createUnderQuota)
 
 	custom := newRoutes("v1", s.times(300))
 	add("loading", "longest write and list while N custom objects load", custom.count, &fixture{custom.load}, 2, custom.listWhileLoading)
@@ -135,7 +135,9 @@ func (set pods) createUnderQuota(ctx context.Context, c *connection, count int) 
 				return err
 			}
 			// In a burst, one recount would serve many pods.
-			time.Sleep(5 * pollInterval)
+			if _, err := c.server.settle(ctx); err != nil {
+				return err
+			}
 		}
 		return awaitUsage(stored + count)
 	}, awaitUsage(stored)
