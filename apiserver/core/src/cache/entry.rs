@@ -14,7 +14,7 @@ use serde_json::Value;
 use store_contract::Damaged;
 
 use super::fields::selectable_values;
-use super::forms::{Derived, FormKey, FormStore, Record, Retention, Shape, VersionId};
+use super::forms::{Derived, FormKey, FormStore, Pinned, Shape, VersionId};
 use super::table_row::RowTemplate;
 use super::texts::Texts;
 use super::{DamagedObject, LabelBits};
@@ -51,7 +51,7 @@ enum Content {
     /// Remade by a conversion, whose result is kept among the entry's forms.
     Converted(Box<Remade>),
     /// The result of a conversion webhook.
-    Pinned(Record),
+    Pinned(Arc<Pinned>),
     /// Lost before it was indexed.
     Lost(store_contract::Value),
 }
@@ -81,7 +81,6 @@ pub struct Entry {
     /// Set at once by a write of this server that parses the object for its selectable fields, unless it is
     /// an Event; else by the first list in table form.
     pub table_row: OnceLock<Option<Box<RowTemplate>>>,
-    parsed: OnceLock<Option<Arc<Value>>>,
     pub derived: Derived,
 }
 
@@ -132,7 +131,6 @@ impl Entry {
             texts: Texts::new(&texts),
             label_count: indexed.labels.len(),
             table_row: OnceLock::new(),
-            parsed: OnceLock::new(),
             derived: Derived::default(),
         }
     }
@@ -149,7 +147,6 @@ impl Entry {
             texts: Texts::new(&[namespace, name]),
             label_count: 0,
             table_row: OnceLock::new(),
-            parsed: OnceLock::new(),
             derived: Derived::default(),
         }
     }
@@ -218,15 +215,14 @@ impl Entry {
     /// Moves a webhook's result from the heap to `store`, if that has room.
     pub(super) fn move_value_to(&mut self, store: &Arc<FormStore>) {
         self.attach(store);
-        let record = self.in_memory().and_then(|value| store.keep(value, Retention::Pinned));
-        if let Some(record) = record {
-            self.content = Content::Pinned(record);
+        if let Some(pinned) = self.in_memory().and_then(|value| store.pin(value)) {
+            self.content = Content::Pinned(pinned);
         }
     }
 
-    /// True for a webhook's result that has to be asked for again.
-    pub(super) fn is_discarded(&self) -> bool {
-        matches!(&self.content, Content::Pinned(record) if record.is_discarded())
+    /// True for a webhook's result that has to be asked for again. This may read the scratch file.
+    pub(super) fn needs_webhook(&self) -> bool {
+        matches!(&self.content, Content::Pinned(pinned) if !pinned.is_intact())
     }
 
     /// The value, if it is on the heap as it is served.
@@ -242,11 +238,8 @@ impl Entry {
             Content::Kept(value) => value.read(),
             Content::Remade(remade) => remade.make(),
             Content::Converted(remade) => self.derived.get_or_make(CONVERTED, || remade.make()),
-            Content::Pinned(record) => {
-                // After a failure, the client's next attempt calls the webhook.
-                let value = self.derived.store.as_ref().and_then(|store| store.read(record));
-                value.map(Bytes::from).ok_or(Damaged::Repairing)
-            }
+            // The request has found it intact. After a failure, the client's next attempt calls the webhook.
+            Content::Pinned(pinned) => pinned.read().map(Bytes::from).ok_or(Damaged::Repairing),
             Content::Lost(_) => Err(Damaged::Lost),
         };
         read.map_err(|cause| self.damaged(cause))
@@ -266,7 +259,7 @@ impl Entry {
         match &self.content {
             Content::Kept(value) => value.len(),
             Content::Remade(remade) | Content::Converted(remade) => remade.size,
-            Content::Pinned(record) => record.length(),
+            Content::Pinned(pinned) => pinned.length(),
             Content::Lost(_) => 0,
         }
     }
@@ -331,11 +324,11 @@ impl Entry {
 
     /// The same, parsed once and kept: for small objects that many requests read, such as namespaces.
     pub fn shared_object(&self) -> Result<Option<Arc<Value>>, DamagedObject> {
-        if let Some(parsed) = self.parsed.get() {
+        if let Some(parsed) = self.derived.tree().get() {
             return Ok(parsed.clone());
         }
         let object = self.object()?;
-        Ok(self.parsed.get_or_init(|| object.map(Arc::new)).clone())
+        Ok(self.derived.tree().get_or_init(|| object.map(Arc::new)).clone())
     }
 
     /// The object of a resource that `resident` lists; `None` also if the entry is lost. This never blocks, and
@@ -389,6 +382,9 @@ mod tests {
         let expected = [Some("node-17"), Some("Running"), Some(""), None];
         assert_eq!(fields.map(|name| entry.field(&row, name)), expected);
         assert_eq!(entry.size(), value.len());
-        assert!(entry.index_bytes() < 440, "{}", entry.index_bytes());
+        assert!(entry.index_bytes() < 408, "{}", entry.index_bytes());
+        // With the counters of its `Arc`, an entry fits the allocator's class of 160 bytes.
+        #[cfg(target_os = "linux")]
+        assert!(size_of_val(&entry) <= 144, "{}", size_of_val(&entry));
     }
 }

@@ -1,13 +1,15 @@
 //! The forms of one entry.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bytes::Bytes;
 use resources::resource::Resource;
+use serde_json::Value;
+use smallvec::SmallVec;
 
-use super::segment::Span;
-use super::{FormStore, Record, Retention};
+use super::FormStore;
+use super::segment::{Record, Retention, Span};
 use crate::cache::Entry;
 
 /// One of the API versions that share a cache. It stays the same when the served resources are rebuilt.
@@ -55,25 +57,42 @@ enum Kept {
     Entry(Arc<Entry>),
 }
 
+type Forms = SmallVec<[(FormKey, Kept); 1]>;
+
+#[derive(Default)]
+struct Made {
+    forms: Mutex<Forms>,
+    tree: OnceLock<Option<Arc<Value>>>,
+}
+
+impl Made {
+    fn forms(&self) -> MutexGuard<'_, Forms> {
+        self.forms.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 /// What has been derived from an entry. Two readers that miss a form at the same moment both make it.
 #[derive(Default)]
 pub struct Derived {
     /// `None` for an entry that no cache holds.
     pub(in crate::cache) store: Option<Arc<FormStore>>,
-    kept: Mutex<Vec<(FormKey, Kept)>>,
+    /// Allocated on first use, because most entries are only ever copied.
+    made: OnceLock<Box<Made>>,
 }
 
 impl Derived {
-    fn kept(&self) -> MutexGuard<'_, Vec<(FormKey, Kept)>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    /// The place of the parsed object.
+    pub(in crate::cache) fn tree(&self) -> &OnceLock<Option<Arc<Value>>> {
+        &self.made.get_or_init(Box::default).tree
     }
 
     fn find<T>(&self, key: FormKey, take: impl FnOnce(&Kept) -> Option<T>) -> Option<T> {
-        self.kept().iter().find(|(known, _)| *known == key).and_then(|(_, kept)| take(kept))
+        let forms = self.made.get()?.forms();
+        forms.iter().find(|(known, _)| *known == key).and_then(|(_, kept)| take(kept))
     }
 
     fn set(&self, key: FormKey, form: Kept) {
-        let mut kept = self.kept();
+        let mut kept = self.made.get_or_init(Box::default).forms();
         kept.retain(|(known, _)| *known != key);
         kept.reserve_exact(1);
         kept.push((key, form));
@@ -125,13 +144,13 @@ impl Derived {
         Ok(form)
     }
 
-    /// The entry that a webhook has made of this one, unless its value is gone.
+    /// The entry that a webhook has made of this one, unless its value is gone or damaged.
     pub fn converted(&self, version: VersionId) -> Option<Arc<Entry>> {
         let entry = self.find(FormKey { version, shape: Shape::Json }, |kept| match kept {
             Kept::Entry(entry) => Some(entry.clone()),
             Kept::Record(_) | Kept::Length(_) => None,
         });
-        entry.filter(|entry| !entry.is_discarded())
+        entry.filter(|entry| !entry.needs_webhook())
     }
 
     /// Keeps a webhook's result. Without room it stays on the heap, or each watcher would call the webhook.
@@ -147,7 +166,8 @@ impl Derived {
     /// Drops the forms that only lists and gets read, once the object has changed. They would else reach the disk
     /// while the entry waits in a ring.
     pub(in crate::cache) fn drop_outdated(&self) {
-        let mut kept = self.kept();
+        let Some(made) = self.made.get() else { return };
+        let mut kept = made.forms();
         kept.retain(|(key, form)| {
             key.version == VersionId::CACHED || matches!(form, Kept::Entry(_))
         });

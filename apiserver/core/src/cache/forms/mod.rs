@@ -12,6 +12,7 @@
 //! read or written, because the reflector drops records.
 
 mod derived;
+mod pinned;
 mod scratch;
 mod seal;
 mod segment;
@@ -20,5 +21,5 @@ mod store;
 mod store_test;
 
 pub use derived::{Derived, FormKey, Shape, VersionId};
-pub(super) use segment::{Record, Retention};
+pub(super) use pinned::Pinned;
 pub use store::FormStore;

@@ -60,8 +60,16 @@ impl State {
         }
     }
 
+    pub fn is_only_in_memory(&self) -> bool {
+        self.memory.is_some() && self.extent.is_none()
+    }
+
+    pub fn is_sparse(&self) -> bool {
+        self.is_closed && self.live_bytes * SPARSE_DIVISOR < self.length
+    }
+
     fn discard_if_sparse(&mut self) {
-        if self.is_closed && self.live_bytes * SPARSE_DIVISOR < self.length {
+        if self.is_sparse() {
             self.discard_unless_pinned();
         }
     }
@@ -133,12 +141,6 @@ pub struct Record {
 impl Record {
     pub fn length(&self) -> usize {
         self.span.length as usize
-    }
-
-    /// True if a read is known to fail.
-    pub fn is_discarded(&self) -> bool {
-        let state = self.span.segment.state();
-        state.memory.is_none() && state.extent.as_ref().is_none_or(|extent| extent.is_abandoned())
     }
 }
 

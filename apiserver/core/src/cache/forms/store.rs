@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak};
 
 use base::metrics::Page;
 
+use super::pinned::Pinned;
 use super::scratch::{BLOCK_BYTES, Extent, ScratchFile};
 use super::seal::{SealingKey, TAG_BYTES};
 use super::segment::{Record, Resident, Retention, Segment, Span};
@@ -27,6 +28,8 @@ pub struct FormStore {
     open: Mutex<Weak<Segment>>,
     /// The segments in memory, oldest first.
     resident: Mutex<VecDeque<Weak<Segment>>>,
+    /// The maintenance drops those that are gone.
+    pinned: Mutex<Vec<Weak<Pinned>>>,
     disk: Mutex<Disk>,
     /// True from a failed write until the next maintenance.
     is_disk_refusing: AtomicBool,
@@ -40,7 +43,7 @@ struct Disk {
     file: Option<Arc<ScratchFile>>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -53,6 +56,7 @@ impl FormStore {
             next_segment: AtomicU64::new(0),
             open: Mutex::default(),
             resident: Mutex::default(),
+            pinned: Mutex::default(),
             disk: Mutex::default(),
             is_disk_refusing: AtomicBool::new(false),
             has_logged_refusal: AtomicBool::new(false),
@@ -67,7 +71,7 @@ impl FormStore {
 
     /// Keeps a copy of a form; `None` if there is no room. No other form is discarded for it, since a list that is
     /// longer than the room would then find none of its own.
-    pub(in crate::cache) fn keep(&self, form: &[u8], retention: Retention) -> Option<Record> {
+    pub(super) fn keep(&self, form: &[u8], retention: Retention) -> Option<Record> {
         let is_shared = form.len() <= MAX_SHARED_BYTES;
         let open = lock(&self.open).upgrade().filter(|_| is_shared);
         if let Some(record) = open.and_then(|open| open.append(&self.key, form, retention)) {
@@ -92,6 +96,23 @@ impl FormStore {
             }
         }
         Some(record)
+    }
+
+    /// Keeps a copy of a webhook's result; `None` if there is no room.
+    pub(in crate::cache) fn pin(self: &Arc<Self>, form: &[u8]) -> Option<Arc<Pinned>> {
+        let pinned = Arc::new(Pinned::new(self.clone(), self.keep(form, Retention::Pinned)?));
+        lock(&self.pinned).push(Arc::downgrade(&pinned));
+        Some(pinned)
+    }
+
+    /// Without this, each quiet object would hold a segment full of the past states of busy ones.
+    fn compact_pinned(&self) {
+        let mut live = std::mem::take(&mut *lock(&self.pinned));
+        live.retain(|pinned| pinned.strong_count() > 0);
+        for pinned in live.iter().filter_map(Weak::upgrade) {
+            pinned.leave_sparse_segment();
+        }
+        lock(&self.pinned).append(&mut live);
     }
 
     fn allocate(&self, capacity: usize) -> Resident {
@@ -175,12 +196,6 @@ impl FormStore {
         Ok(disk.file.insert(file?).clone())
     }
 
-    /// The checked form; `None` if it has to be made again.
-    pub(in crate::cache) fn read(&self, record: &Record) -> Option<Vec<u8>> {
-        let mut form = Vec::new();
-        self.read_into(&mut form, &record.span).then_some(form)
-    }
-
     /// Appends the checked form. Returns false, with `out` as it was, if the form has to be made again.
     pub(super) fn read_into(&self, out: &mut Vec<u8>, span: &Span) -> bool {
         let start = out.len();
@@ -235,7 +250,7 @@ impl FormStore {
     /// Runs the periodic maintenance on a thread that may block, unless there is nothing to maintain.
     pub fn start_maintenance(self: &Arc<Self>) {
         self.is_disk_refusing.store(false, Ordering::Relaxed);
-        if self.memory.used() > 0 || self.file().is_some() {
+        if self.memory.used() > 0 || self.file().is_some() || !lock(&self.pinned).is_empty() {
             let store = self.clone();
             drop(base::task::spawn_blocking(move || store.maintain()));
         }
@@ -243,6 +258,7 @@ impl FormStore {
 
     /// Frees the memory that nobody has used since the last call, and the disk space that is free or needed.
     pub(super) fn maintain(&self) {
+        self.compact_pinned();
         let count = lock(&self.resident).len();
         for _ in 0..count {
             let oldest = lock(&self.resident).pop_front();

@@ -97,15 +97,30 @@ fn idle_forms_leave_the_memory() {
 }
 
 #[test]
-fn few_survivors_hold_no_segment_unless_they_are_pinned() {
+fn few_survivors_hold_no_segment_and_pinned_ones_move() {
     let store = store_with_file();
-    let pinned = store.keep(b"from a webhook", Retention::Pinned).unwrap();
+    let pinned = store.pin(b"from a webhook").unwrap();
     let objects = objects(&store, 1000);
     list(&objects, 1000);
     let _survivors: Vec<_> = objects.into_iter().step_by(10).collect();
-    store.maintain();
     assert_eq!(store.file().unwrap().used_bytes(), BLOCK_BYTES as u64);
-    assert_eq!(store.read(&pinned).unwrap(), b"from a webhook");
+    store.maintain();
+    assert!(store.file().is_none());
+    assert_eq!(pinned.read().unwrap(), b"from a webhook");
+}
+
+#[test]
+fn a_damaged_result_of_a_webhook_is_not_handed_to_a_request() {
+    let store = store_with_file();
+    let value = Bytes::from(r#"{"apiVersion":"a/v2","kind":"A","metadata":{"name":"a"}}"#);
+    let indexed = ::objects::object::IndexedMetadata::read(&value).unwrap();
+    let original = objects(&store, 1).remove(0);
+    original.keep_converted(KEY.version, crate::cache::Entry::new(value.clone(), 1, &indexed, &[]));
+    store.maintain();
+    store.maintain();
+    assert!(original.converted(KEY.version).is_some());
+    store.file().unwrap().file.write_all_at(&[0; 16], 0).unwrap();
+    assert!(original.converted(KEY.version).is_none());
 }
 
 #[test]
