@@ -47,7 +47,7 @@ pub struct Plan {
 }
 
 /// A status to write, unless the definition has changed after `revision`.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct NewStatus {
     pub name: String,
     pub revision: i64,

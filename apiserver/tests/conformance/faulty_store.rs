@@ -1,4 +1,4 @@
-//! A store whose ranges and watches return handles that a test can damage.
+//! A store whose ranges and watches return handles that a test can damage, and whose ranges it can stall.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -6,12 +6,13 @@ use std::sync::{Arc, Mutex};
 use async_trait::async_trait;
 use bytes::Bytes;
 use store_contract::*;
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedRwLockWriteGuard, RwLock, mpsc};
 
 #[derive(Default)]
 struct KeyState {
     damage: Option<Damaged>,
     reads: usize,
+    stall: Arc<RwLock<()>>,
 }
 
 #[derive(Clone, Default)]
@@ -30,6 +31,11 @@ impl Disk {
     /// Number of reads since the last call.
     pub fn take_reads(&self, key: &'static str) -> usize {
         self.with(key.into(), |state| std::mem::take(&mut state.reads))
+    }
+
+    /// Holds up the ranges that start at this key, until the result is dropped.
+    pub async fn stall(&self, key: &'static str) -> OwnedRwLockWriteGuard<()> {
+        self.with(key.into(), |state| state.stall.clone()).write_owned().await
     }
 
     fn hold(&self, kv: &mut KeyValue) {
@@ -61,6 +67,8 @@ pub struct FaultyStore {
 #[async_trait]
 impl Store for FaultyStore {
     async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
+        let stall = self.disk.with(request.range.key.clone(), |state| state.stall.clone());
+        drop(stall.read().await);
         let mut response = self.store.range(request).await?;
         response.kvs.iter_mut().for_each(|kv| self.disk.hold(kv));
         Ok(response)

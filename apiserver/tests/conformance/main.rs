@@ -23,6 +23,7 @@ mod history;
 mod jobs;
 mod listener;
 mod lists;
+mod loading;
 mod logging;
 mod memory;
 mod metrics;

@@ -43,8 +43,6 @@ pub struct ResourceCache {
     state: RwLock<State>,
     generation: AtomicU64,
     is_retired: AtomicBool,
-    /// Locked for writing while a successor is loaded. Requests wait at it.
-    pub(crate) succession: Arc<tokio::sync::RwLock<()>>,
     /// Keys whose values cannot be read, after the prefix. Each is logged once.
     unreadable: Mutex<BTreeSet<Bytes>>,
     watchers: Arc<Watchers>,
@@ -61,7 +59,6 @@ impl ResourceCache {
             state: RwLock::new(state),
             generation: AtomicU64::new(0),
             is_retired: AtomicBool::new(false),
-            succession: Arc::default(),
             unreadable: Mutex::default(),
             watchers: Arc::default(),
             pending: Pending::default(),
@@ -343,7 +340,8 @@ impl ResourceCache {
 
     /// Makes the indexes that would have spared a list its misses. No request waits for them.
     pub fn note_misses(self: &Arc<Self>, interest: &Interest, misses: usize) {
-        if misses <= MAX_UNINDEXED_MISSES || !self.write().objects.add_indexes(interest) {
+        let needs_index = misses > MAX_UNINDEXED_MISSES && !interest.terms().is_empty();
+        if !needs_index || !self.write().objects.add_indexes(interest) {
             return;
         }
         // The task ends with the last object, or with the cache.

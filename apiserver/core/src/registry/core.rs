@@ -13,12 +13,12 @@ use resources::custom_resource::definition::priority;
 use resources::resource::Resource;
 use serde_json::Value;
 use store_contract::{KeyValue, Store};
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Mutex, Notify, watch};
 
 use super::event_lease::EventLeases;
 use super::plugins::Admission;
 use super::storage::Storage;
-use super::{Kind, Served};
+use super::{DefinitionProgress, Kind, Served};
 use crate::api_service::Remote;
 use crate::cache::{Caches, DamagedObject, Reflector, ReflectorError, ResourceCache, read_value};
 use crate::clock::SharedSources;
@@ -27,9 +27,6 @@ use crate::permission::Authorizer;
 
 /// Maximum time that a request waits for the caches to reach a revision, as upstream.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Maximum time that a request waits for the objects of a changed definition. Then the former one serves it.
-const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Loads of new caches that an interruption of the store's watch may spoil before that is an error.
 const LOAD_ATTEMPTS: usize = 3;
@@ -41,6 +38,7 @@ pub struct Registry {
     rows: Mutex<Rows>,
     /// Wakes the keeper of the local APIServices.
     pub rows_changed: Notify,
+    pub definition_progress: watch::Sender<DefinitionProgress>,
     pub storage: Storage,
     pub reflector: Arc<Reflector>,
     pub sources: SharedSources,
@@ -102,6 +100,7 @@ impl Registry {
             served: Arc::new(ArcSwap::from_pointee(served)),
             rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: OrdMap::new() }),
             rows_changed: Notify::new(),
+            definition_progress: watch::Sender::default(),
             storage: Storage::new(store.clone()),
             reflector: Arc::new(reflector(caches)),
             event_leases: EventLeases::new(store, sources.clone()),
@@ -183,17 +182,9 @@ impl Registry {
         needed: &[Arc<Resource>],
         edit: &(dyn Fn(&mut Rows) + Sync),
     ) -> Result<(), ReflectorError> {
-        let mut new = Caches::new();
-        let mut successions = Vec::new();
         let present = self.reflector.caches();
-        for (prefix, cache) in caches_of(needed, &present) {
-            match present.get(&prefix) {
-                Some(known) if Arc::ptr_eq(known, &cache) => continue,
-                Some(former) => successions.push(former.succession.clone().write_owned().await),
-                None => {}
-            }
-            new.insert(prefix, cache);
-        }
+        let mut new = caches_of(needed, &present);
+        new.retain(|prefix, cache| present.get(prefix).is_none_or(|it| !Arc::ptr_eq(it, cache)));
         // Or caches that are retired meanwhile would stay in memory.
         drop(present);
         let loaded = self.reflector.load_caches(new).await?;
@@ -210,27 +201,8 @@ impl Registry {
         let publish = Box::new(move || published.store(Arc::new(served)));
         self.reflector.replace_caches(caches, loaded, publish).await?;
         *rows = edited;
-        drop(successions);
         self.rows_changed.notify_one();
         Ok(())
-    }
-
-    /// As `kind`, but waits while the objects of a changed definition are loaded. The former schema would prune the
-    /// fields that the client has just defined.
-    pub async fn current_kind(
-        &self,
-        group: &str,
-        version: &str,
-        plural: &str,
-    ) -> Option<Arc<Kind>> {
-        let known = self.kind(group, version, plural);
-        if known.as_ref().is_some_and(|kind| kind.row.custom.is_none()) {
-            return known;
-        }
-        // The change may add the version.
-        let former = known.or_else(|| self.resource(group, plural))?;
-        let _ = tokio::time::timeout(SUCCESSOR_TIMEOUT, former.cache.succession.read()).await;
-        self.kind(group, version, plural)
     }
 
     /// The current set of resources.

@@ -46,7 +46,7 @@ async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let earlier_warnings = warnings.len();
     let mut restarts = 0;
     loop {
-        let Some(kind) = registry.current_kind(&path.group, &path.version, &path.plural).await
+        let Some(kind) = registry.current_kind(&path.group, &path.version, &path.plural).await?
         else {
             return missing(call);
         };

@@ -32,6 +32,7 @@ pub async fn serve(call: &Call) -> Reply {
     }
     let registry = &call.state.registry;
     wait_for_latest(registry).await?;
+    registry.wait_for_new_resources().await?;
     let served = registry.served();
     let prefix = Bytes::from(format!("{}/", path.namespace));
     let occupied = served.rows().iter().filter(|row| row.namespaced).filter(|row| {
@@ -56,7 +57,7 @@ pub async fn serve(call: &Call) -> Reply {
 fn may_have_objects(kind: &Kind, prefix: &Bytes) -> bool {
     let objects = kind.cache.snapshot(0).objects;
     let first = objects.range(prefix.clone()..).next();
-    // A retired cache is empty, whatever the store has.
+    // A retired cache lacks the newest objects.
     first.is_some_and(|(key, _)| key.starts_with(prefix)) || kind.cache.is_retired()
 }
 

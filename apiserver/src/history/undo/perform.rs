@@ -324,11 +324,16 @@ impl Performer<'_> {
 
     /// The kind in the version of `object`, if that is served, and else in the stored one.
     async fn kind(&self, name: &Object, object: &Value) -> Result<Arc<Kind>, Status> {
-        let (registry, version) =
-            (&self.call.state.registry, text(object, "apiVersion").rsplit('/').next());
+        let registry = &self.call.state.registry;
+        let version = text(object, "apiVersion").rsplit('/').next().unwrap_or_default();
+        // An earlier step may have changed the object's definition.
+        registry.catch_up().await?;
+        if let Some(kind) = registry.current_kind(&name.group, version, &name.resource).await? {
+            return Ok(kind);
+        }
         let served = async {
             loop {
-                let named = registry.kind(&name.group, version.unwrap_or_default(), &name.resource);
+                let named = registry.kind(&name.group, version, &name.resource);
                 if let Some(kind) = named.or_else(|| registry.resource(&name.group, &name.resource))
                 {
                     return kind;

@@ -143,6 +143,7 @@ async fn newer_contents(
     container: &Planned,
     undone: &BTreeMap<i64, Record>,
 ) -> Result<Option<String>, Status> {
+    call.state.registry.wait_for_new_resources().await?;
     let object = &container.step.object;
     if object.is(DEFINITIONS.0, DEFINITIONS.1) {
         let (plural, group) = object.name.split_once('.').unwrap_or_default();
