@@ -27,7 +27,10 @@ const LONG_RANGES: usize = 16;
 
 /// The limits of one connection, in the extensions of its requests.
 #[derive(Clone, Debug)]
-pub(super) struct Unsent {
+pub(super) struct Unsent(Arc<Rooms>);
+
+#[derive(Debug)]
+struct Rooms {
     large: Arc<Semaphore>,
     others: Arc<Semaphore>,
     long: Arc<Semaphore>,
@@ -69,7 +72,11 @@ pub(super) fn in_room_of(written: Bytes, bytes: Vec<u8>) -> Bytes {
 impl Default for Unsent {
     fn default() -> Self {
         let room = |size| Arc::new(Semaphore::new(size));
-        Self { large: room(WRITTEN_BYTES), others: room(WRITTEN_BYTES), long: room(LONG_RANGES) }
+        Self(Arc::new(Rooms {
+            large: room(WRITTEN_BYTES),
+            others: room(WRITTEN_BYTES),
+            long: room(LONG_RANGES),
+        }))
     }
 }
 
@@ -84,7 +91,7 @@ impl Unsent {
         if length <= SMALL_BYTES {
             return write();
         }
-        let room = if length > LARGE_BYTES { &self.large } else { &self.others };
+        let room = if length > LARGE_BYTES { &self.0.large } else { &self.0.others };
         let room = Arc::clone(room).acquire_many_owned(length.min(WRITTEN_BYTES) as u32).await;
         let room = room.expect("nobody closes the semaphore");
         Ok(Bytes::from_owner(Written { bytes: write()?, _room: room, _long: long }))
@@ -92,7 +99,7 @@ impl Unsent {
 
     /// Waits until another long range is allowed.
     pub async fn long_range(&self) -> LongRange {
-        let permit = Arc::clone(&self.long).acquire_owned().await;
+        let permit = Arc::clone(&self.0.long).acquire_owned().await;
         LongRange { _permit: Arc::new(permit.expect("nobody closes the semaphore")) }
     }
 }

@@ -6,7 +6,7 @@ use std::iter::{from_fn, once};
 
 use axum::body::Body;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Request, Response};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use tonic::Status;
@@ -19,6 +19,8 @@ use crate::server::calls::{Requests, trailers};
 use crate::server::encoding::{Encode, Sink};
 use crate::server::unsent::{LongRange, Unsent, in_room_of};
 use crate::types::Damaged;
+
+const STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
 /// Serves `request` with `run`. No value is read before the response has passed the limits.
 pub(super) async fn answer<Q, A, R>(
@@ -86,7 +88,7 @@ fn frames_after(first: Bytes, rest: Pieces) -> impl Iterator<Item = Frame<Bytes>
 
 fn success() -> Frame<Bytes> {
     let mut trailers = HeaderMap::new();
-    trailers.insert("grpc-status", HeaderValue::from_static("0"));
+    trailers.insert(STATUS, HeaderValue::from_static("0"));
     Frame::trailers(trailers)
 }
 
