@@ -243,7 +243,7 @@ impl StateMachine {
 
         let bytes = batch.iter().map(|entry| entry.command_bytes).sum();
         if !is_light(batch.len(), bytes) {
-            // The log's thread has the next group to write, and several threads can send the answers.
+            // Nothing waits behind this batch, and several threads can send its answers.
             handoff::leave_chain().await;
             handoff::end_chain();
         } else if handoff::others_wait() {

@@ -39,6 +39,7 @@ mod replay;
 mod segment;
 mod stall;
 mod survey;
+mod threads;
 mod verify;
 mod writer;
 

@@ -346,8 +346,8 @@ async fn a_member_whose_disk_fails_says_so_and_stops_writing() {
 }
 
 /// True if the log's thread runs the task that waits for `count` entries, in one of many attempts. A
-/// thread that loses its processor ends its chain early.
-async fn is_answered_by_the_writer(count: u64) -> bool {
+/// thread that loses its processor ends its chain early. The task goes on to call `then`.
+async fn is_answered_by_the_writer(count: u64, then: fn(&Wal)) -> bool {
     let dir = LogDir::new();
     let wal = reopen(dir.path()).wal;
     let mut answered = false;
@@ -358,8 +358,10 @@ async fn is_answered_by_the_writer(count: u64) -> bool {
             let (sender, flushed) = TypeConfig::oneshot();
             let done = Done::Flushed(FlushedCallback(Flushed::signal(sender)));
             // The task waits already when another one submits.
-            tokio::spawn(async move { log.submit(records, done).await });
+            let submitter = log.clone();
+            tokio::spawn(async move { submitter.submit(records, done).await });
             flushed.await.expect("the writer answers").expect("the log is written");
+            then(&log);
             std::thread::current().name() == Some("store-wal")
         })
         .await;
@@ -371,6 +373,16 @@ async fn is_answered_by_the_writer(count: u64) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn the_writer_runs_the_tasks_of_light_groups_only() {
-    assert!(is_answered_by_the_writer(1).await);
-    assert!(!is_answered_by_the_writer(20).await);
+    assert!(is_answered_by_the_writer(1, |_| ()).await);
+    assert!(!is_answered_by_the_writer(20, |_| ()).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_task_that_blocks_the_writers_thread_does_not_hold_the_log() {
+    fn await_write(wal: &Wal) {
+        let runtime = tokio::runtime::Handle::current();
+        let writing = write(wal, vec![Record::TruncateAfter(None)]);
+        crate::work::in_place(|_| runtime.block_on(writing));
+    }
+    assert!(is_answered_by_the_writer(1, await_write).await);
 }

@@ -1,7 +1,4 @@
-//! The WAL writer thread: group commit of queued records.
-//!
-//! With nothing else to write, the thread goes on to run the tasks that a light group wakes: Raft's
-//! core, the state machine and the connection that answers. It runs none while it writes the log.
+//! The WAL writer: group commit of queued records.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,7 +21,7 @@ use super::position::Position;
 use super::record::{self, Record};
 use super::recovery::WalError;
 use super::stall::DiskWatch;
-use super::{reader, segment};
+use super::{reader, segment, threads};
 use crate::disk::Disk;
 use crate::failure::Failure;
 use crate::raft::entries::Log;
@@ -85,18 +82,37 @@ impl Done {
 }
 
 #[derive(Debug)]
-enum Message {
+pub(super) enum Message {
     Write(Job),
     /// Write what is queued before this, then end.
     Stop,
 }
 
 #[derive(Debug)]
-struct Job {
+pub(super) struct Job {
     records: Vec<Record>,
     done: Done,
     /// Work on the segments once the group is durable, and the receiver of its result.
     upkeep: Option<(Upkeep, oneshot::Sender<Segments>)>,
+}
+
+/// A group whose callers are yet to be notified.
+pub(super) struct Written {
+    group: Vec<Job>,
+    bytes: usize,
+    result: io::Result<()>,
+    /// True if the request to stop came next.
+    pub(super) is_last: bool,
+}
+
+impl Written {
+    /// True for a few small appends that leave the writer nothing else to do.
+    pub(super) fn is_light(&self) -> bool {
+        let records = self.group.iter().map(|job| job.records.len()).sum();
+        // Other jobs may be followed by work on the segments.
+        let only_appends = self.group.iter().all(|job| matches!(job.done, Done::Flushed(_)));
+        !self.is_last && only_appends && is_light(records, self.bytes)
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -168,7 +184,6 @@ impl Wal {
             disk_watch: disk_watch.clone(),
             disposal: Disposal::default(),
             failure: None,
-            runtime: Handle::try_current().ok(),
         };
         writer.count_bytes();
         let thread = writer.spawn(queue)?;
@@ -306,9 +321,9 @@ impl Checkpoint {
     }
 }
 
-/// The thread's own state.
+/// The state of the thread that writes.
 #[derive(Debug)]
-struct Writer {
+pub(super) struct Writer {
     dir: PathBuf,
     index: Index,
     options: Options,
@@ -325,8 +340,6 @@ struct Writer {
     disk_watch: DiskWatch,
     disposal: Disposal,
     failure: Option<String>,
-    /// The runtime of the tasks that wait for the log, if it was opened within one.
-    runtime: Option<Handle>,
 }
 
 impl Writer {
@@ -338,20 +351,8 @@ impl Writer {
             return Ok(None);
         }
         let thread = std::thread::Builder::new().name("store-wal".into());
-        thread.spawn(move || self.run(queue)).map(Some)
-    }
-
-    fn run(mut self, mut queue: mpsc::Receiver<Message>) -> Option<Outline> {
-        let mut running = true;
-        while running {
-            let Some(Message::Write(job)) = queue.blocking_recv() else { break };
-            running = self.write_with(job, &mut queue);
-            if queue.is_empty() {
-                base::memory::release_if_requested();
-            }
-        }
-        self.close();
-        self.into_outline()
+        let runtime = Handle::try_current().ok();
+        thread.spawn(move || threads::run(self, queue, runtime.as_ref())).map(Some)
     }
 
     #[cfg(any(test, feature = "simulation"))]
@@ -364,13 +365,15 @@ impl Writer {
             if work::blocking(|| ()).await.is_err() {
                 return;
             }
-            running = self.write_with(job, &mut queue);
+            let written = self.write_with(job, &mut queue);
+            running = !written.is_last;
+            self.finish(written);
         }
         self.close();
     }
 
     /// Syncs the mark, so that it covers the whole log after an orderly stop.
-    fn close(&self) {
+    pub(super) fn close(&self) {
         if let Some(mark) = &self.mark
             && let Err(error) = mark.sync()
         {
@@ -379,7 +382,7 @@ impl Writer {
         }
     }
 
-    fn into_outline(self) -> Option<Outline> {
+    pub(super) fn into_outline(self) -> Option<Outline> {
         if self.failure.is_some() || !self.options.fsync {
             return None;
         }
@@ -389,9 +392,9 @@ impl Writer {
         Some(Outline { segments: self.segments, end, runs, vote, purged, committed })
     }
 
-    /// Writes `job` and the jobs queued after it as one group. Returns false after a failure.
-    fn write_with(&mut self, job: Job, queue: &mut mpsc::Receiver<Message>) -> bool {
-        let mut running = true;
+    /// Writes `job` and the jobs queued after it as one group.
+    pub(super) fn write_with(&mut self, job: Job, queue: &mut mpsc::Receiver<Message>) -> Written {
+        let mut is_last = false;
         let mut bytes = size_of_job(&job);
         let mut group = vec![job];
         while bytes < GROUP_BYTES {
@@ -401,30 +404,18 @@ impl Writer {
                     group.push(job);
                 }
                 Ok(Message::Stop) => {
-                    running = false;
+                    is_last = true;
                     break;
                 }
                 Err(_) => break,
             }
         }
         let result = self.write_group(&group).and_then(|()| self.rotate_if_asked(&group));
-        let records = group.iter().map(|job| job.records.len()).sum();
-        let has_time = running && queue.is_empty() && is_light(records, bytes);
-        // Other jobs may be followed by work on the segments.
-        let only_appends = group.iter().all(|job| matches!(job.done, Done::Flushed(_)));
-        match self.runtime.clone().filter(|_| has_time && only_appends) {
-            Some(runtime) => {
-                // A task that blocks on the values file holds up the log as a stalled write does.
-                let _under_way = self.disk_watch.begin();
-                handoff::lend_thread(&runtime, || self.finish(group, result));
-            }
-            None => self.finish(group, result),
-        }
-        running
+        Written { group, bytes, result, is_last }
     }
 
     /// Notifies the callers of the group, then removes purged segments.
-    fn finish(&mut self, group: Vec<Job>, result: io::Result<()>) {
+    pub(super) fn finish(&mut self, Written { group, result, .. }: Written) {
         let mut purges = false;
         let mut reports = Vec::new();
         if let Err(error) = &result
