@@ -18,6 +18,7 @@ use base::file::{PRIVATE, Survives};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::config::Config;
 use crate::data_dir::DataDir;
 use crate::embedded::{Embedded, OnDisk};
 use crate::raft::types::StoredMembership;
@@ -101,9 +102,16 @@ impl Summary {
 /// Opens the log. If a summary is returned, the entries that it calls applied are not checked.
 pub(crate) fn open_log(
     dir: &DataDir,
+    config: &Config,
     options: wal::Options,
 ) -> Result<(Recovered, Option<Summary>), WalError> {
     let resumed = Summary::take(dir).and_then(|summary| {
+        if config.maintenance.scrub_interval.is_zero() {
+            return Err(io::Error::other("no scrub would follow"));
+        }
+        if config.cluster.force_new {
+            return Err(io::Error::other("these files are about to be the only copy"));
+        }
         let Head { log, applied, .. } = &summary.head;
         let recovered = log.resume(&dir.wal(), options.clone(), applied)?;
         Ok((recovered, Some(summary)))

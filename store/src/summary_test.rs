@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use crate::peer::testing::{TestCluster, Transport, until};
 use crate::summary::MAX_UNCHECKED_STARTS;
@@ -102,6 +103,46 @@ async fn a_file_that_was_touched_after_the_stop_has_all_checked() {
         assert_whole(&store).await;
         store.shutdown().await;
     }
+}
+
+#[tokio::test]
+async fn a_start_without_a_scrub_or_as_a_new_cluster_checks_all() {
+    let changes: [fn(&mut Config); 2] = [
+        |config| config.maintenance.scrub_interval = Duration::ZERO,
+        |config| config.cluster.force_new = true,
+    ];
+    for change in changes {
+        let home = Home::new();
+        let store = filled(&home).await;
+        let mut config = store.config.clone();
+        damage_value(&only_file(&home, "wal"), 3);
+        home.stop(store).await;
+        change(&mut config);
+        let store = Embedded::open(config).await.expect("the store is salvaged");
+        assert_whole(&store).await;
+        store.shutdown().await;
+        let dir = &store.disk.as_ref().expect("it has files").dir;
+        wal::check(&dir.wal(), &dir.wal_mark()).expect("the log is replaced");
+    }
+}
+
+#[tokio::test]
+async fn a_summary_of_an_earlier_stop_hides_no_write() {
+    let home = Home::new();
+    let path = home.dir.path().join("sled/summary");
+    home.stop(filled(&home).await).await;
+    let stale = fs::read(&path).expect("the stop has left it");
+    let store = home.open().await;
+    assert!(!path.exists());
+    // A small value leaves the value file as it is.
+    store.put(testing::put("d", "4")).await.expect("a put is accepted");
+    store.crash().await;
+    home.stop(store).await;
+    fs::write(&path, stale).expect("it is written");
+    let store = home.open().await;
+    assert_eq!(unchecked_starts(&store), 0);
+    assert_eq!(get(&store, "d", 0).await, "4");
+    store.shutdown().await;
 }
 
 #[tokio::test]

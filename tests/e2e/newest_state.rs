@@ -73,6 +73,7 @@ fn a_server_without_a_quorum_marks_its_backup_and_a_stopped_one_defers_to_a_quor
             pids[n]=$! join='--server https://127.0.0.1:7001 --token-file s1/server-token'
         done
         kill ${pids[3]}; wait ${pids[3]}
+        test -s s3/store/sled/summary
         coracle backup --data-dir s3 file 2>stopped && exit 1
         kill -STOP ${pids[2]}
         CORACLE_EXIT_WITH_CAUSE=1 coracle ctl snapshot save --cluster-dir s1 unconfirmed || echo $? >code
@@ -88,6 +89,7 @@ fn a_server_without_a_quorum_marks_its_backup_and_a_stopped_one_defers_to_a_quor
 fn only_a_sole_member_is_salvaged_and_status_tells_of_it() {
     let shell = Shell::new().with_data_dir("data");
     shell.ok("coracle up -d --runtime none; kubectl create configmap mark-of-damage; coracle down");
+    shell.ok("test -s data/store/sled/summary");
     shell.ok("LC_ALL=C sed -i s/mark-of-damage/mark-of-dAmage/ data/store/wal/*.wal");
     for (state, refusal) in
         [(r#"{"others": ["https://127.0.0.1:1"]}"#, "--to FILE"), ("{", "server.json")]

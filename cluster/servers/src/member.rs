@@ -159,6 +159,8 @@ pub async fn read_stopped(data_dir: &Path, name: &str) -> anyhow::Result<Stopped
         Config { data_dir: Some(store_path(data_dir)), name: name.to_owned(), ..Config::default() };
     config.cluster.state = InitialState::Existing;
     config.cluster.initial = vec![InitialMember { name: name.to_owned(), peer_urls: Vec::new() }];
+    // A recovery keeps only a whole store, so the start must not leave its checks to a scrub.
+    config.maintenance.scrub_interval = Duration::ZERO;
     let store = Embedded::open(config).await.context("cannot open the store")?;
     let last_index = store.status().await.map_or(0, |status| status.raft_index);
     store.shutdown().await;

@@ -210,7 +210,7 @@ fn open_files(
         mark: dir.wal_mark(),
         failed: failed.clone(),
     };
-    let (recovered, summary) = summary::open_log(&dir, options)?;
+    let (recovered, summary) = summary::open_log(&dir, config, options)?;
     let log = LogStore::recovered(recovered.log, recovered.wal.clone());
     let snapshots = SnapshotDir::on(Arc::clone(&config.disk), dir.snapshots());
     let unchecked_starts = summary.as_ref().map_or(0, |summary| summary.head.unchecked_starts);

@@ -86,7 +86,7 @@ pub struct Settings {
     pub corrupt_check_time: Duration,
     /// Interval at which the leader compares hashes of the last compaction; `None`: never.
     pub compact_hash_check: Option<Duration>,
-    /// Interval at which a member checks its files; zero: only after a repair has met damage.
+    /// Interval at which a member checks its files; zero: at each start, and after a repair has met damage.
     pub scrub_interval: Duration,
     pub lease_checkpoints: LeaseCheckpoints,
     /// etcd's `--snapshot-count`: at most so many entries are applied between two snapshots. With 0
