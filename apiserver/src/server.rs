@@ -111,6 +111,7 @@ impl ApiServer {
         registry.storage.journal = journal.settings.is_on.then(|| journal.clone());
         registry.reflector.forms().spill_to(config.scratch_directories);
         registry.head_start = config.head_start;
+        registry.storage.set_has_peers(config.shares_store);
         registry.webhook_route = config.webhook_route;
         let registry = Arc::new(registry);
         authorizer.start(&config.access.authorizers, &registry);

@@ -99,6 +99,7 @@ impl Peers {
                     let keys = self.store.range(list.clone()).await?.kvs;
                     let all = keys.iter().filter_map(|kv| address_of(&kv.key, own.port()));
                     self.serving.send_replace(all.collect());
+                    self.registry.storage.set_has_peers(keys.len() > 1);
                     let has_view = |json: &[u8]| String::from_utf8_lossy(json).contains(HAS_VIEW);
                     all_have_view =
                         keys.iter().all(|kv| kv.value.read().is_ok_and(|json| has_view(&json)));

@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,14 +21,17 @@ const MAX_ATTEMPT: Duration = Duration::from_millis(250);
 /// Longest wait in a line that moves, but more slowly than writers arrive.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
-/// A line that has been busy for `MAX_BUSY` pauses for `PAUSE`. Otherwise the server nearest to the store's leader
-/// would win every race against the writers of other servers.
+/// Among several servers, a line that has been busy for `MAX_BUSY` pauses for `PAUSE`. Otherwise the server nearest to
+/// the store's leader would win every race against the writers of the others.
 const MAX_BUSY: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Has a line only for keys that are being written, so the requests in progress bound it.
 #[derive(Default)]
-pub(super) struct Lines(Mutex<HashMap<Bytes, Line>>);
+pub(super) struct Lines {
+    /// Only keys that are being written, so the requests in progress bound it.
+    by_key: Mutex<HashMap<Bytes, Line>>,
+    has_peers: AtomicBool,
+}
 
 struct Line {
     /// Waiters get it in the order of their arrival.
@@ -38,6 +42,10 @@ struct Line {
 }
 
 impl Lines {
+    pub fn set_has_peers(&self, has_peers: bool) {
+        self.has_peers.store(has_peers, Ordering::Relaxed);
+    }
+
     /// Returns when the caller should make its first attempt to write `key`.
     pub async fn join(&self, key: Bytes) -> Place<'_> {
         let mut place = self.add_place(key);
@@ -56,7 +64,7 @@ impl Lines {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Bytes, Line>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_key.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -105,9 +113,10 @@ impl Place<'_> {
     /// Returns true if the line has to pause first.
     fn begin_attempt(&self) -> bool {
         let now = Instant::now();
+        let has_peers = self.lines.has_peers.load(Ordering::Relaxed);
         self.with_line(|line| {
             line.attempt_began = now;
-            let pauses = line.places > 1 && now >= line.busy_since + MAX_BUSY;
+            let pauses = has_peers && line.places > 1 && now >= line.busy_since + MAX_BUSY;
             if pauses {
                 line.busy_since = now;
             }
@@ -140,8 +149,7 @@ mod tests {
     use super::*;
 
     /// The times at which writers begin that arrive together, and whether they have the turn.
-    async fn beginnings(writers: usize, attempt: Duration) -> Vec<(Duration, bool)> {
-        let lines = Lines::default();
+    async fn beginnings(lines: &Lines, writers: usize, attempt: Duration) -> Vec<(Duration, bool)> {
         let start = Instant::now();
         let write = async || {
             let place = lines.join("a".into()).await;
@@ -155,9 +163,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn writers_go_in_order_with_a_pause_and_a_bounded_wait() {
+    async fn writers_go_in_order_with_a_bounded_wait_and_pause_only_for_peers() {
         let attempt = MAX_BUSY / 10;
-        let all = beginnings(25, attempt).await;
+        let lines = Lines::default();
+        assert_eq!(beginnings(&lines, 25, attempt).await[10], (MAX_BUSY, true));
+        lines.set_has_peers(true);
+        let all = beginnings(&lines, 25, attempt).await;
         assert_eq!(all[1], (attempt, true));
         assert_eq!(all[9], (9 * attempt, true));
         assert_eq!(all[10], (MAX_BUSY + PAUSE, true));
@@ -166,7 +177,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn attempts_that_hang_hold_up_the_line_only_once() {
-        let all = beginnings(5, Duration::from_secs(30)).await;
+        let all = beginnings(&Lines::default(), 5, Duration::from_secs(30)).await;
         assert_eq!(all[1..], [(MAX_ATTEMPT, false); 4]);
     }
 

@@ -77,6 +77,11 @@ impl Storage {
         Self { store, full: Arc::default(), journal: None, lines: Arc::default() }
     }
 
+    /// Tells whether other API servers use the store, for whose writers a busy line pauses.
+    pub fn set_has_peers(&self, has_peers: bool) {
+        self.lines.set_has_peers(has_peers);
+    }
+
     /// Reads one key (linearizable).
     pub async fn get(&self, key: &Bytes) -> Result<Option<KeyValue>, Status> {
         let request =
