@@ -51,6 +51,14 @@ impl Error {
         self.status().is_some_and(Status::is_not_found)
     }
 
+    /// True for a 404 about the object. One for a resource or version that is not served says nothing about it.
+    pub fn is_object_missing(&self) -> bool {
+        self.status().is_some_and(|status| {
+            status.reason == "NotFound"
+                && status.details.as_ref().is_none_or(|details| !details.name.is_empty())
+        })
+    }
+
     pub fn is_already_exists(&self) -> bool {
         self.status().is_some_and(Status::is_already_exists)
     }

@@ -37,8 +37,7 @@ const LIST_STALL: Duration = Duration::from_secs(30);
 /// Least interval between two discoveries.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Longest time for reading changed definitions one by one, after which a discovery takes over. The first list of a
-/// kind may hang in its conversion webhook.
+/// Longest time for reading changed definitions one by one, after which a discovery takes over.
 const DEFINITIONS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// State shared by monitors and workers.

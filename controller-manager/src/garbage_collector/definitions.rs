@@ -48,18 +48,13 @@ struct DefinedVersion {
     served: bool,
 }
 
-/// Fails if `source` is gone, or if its new kind is not served yet.
+/// Fails if `source` is gone.
 pub async fn effect(client: &Client, source: &Source, known: &Kinds) -> Result<Effect> {
     match source {
         Source::Definition(name) => {
             let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
             let definitions = Collection::new(client, path.into(), "CustomResourceDefinition");
-            let effect = decide(definitions.read(name).await?, known);
-            if let Effect::Adds(kind) = &effect {
-                // A server that does not serve the kind yet would answer that its owners are gone.
-                kind.objects(client, "").version().await?;
-            }
-            Ok(effect)
+            Ok(decide(definitions.read(name).await?, known))
         }
         Source::ApiService(name) => {
             let path = "/apis/apiregistration.k8s.io/v1/apiservices";

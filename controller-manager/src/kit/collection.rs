@@ -48,9 +48,13 @@ impl Collection {
         self.send("read", name, self.requests.get(name, &GetParams::default())).await
     }
 
+    /// `None` if the object does not exist. Fails if its resource is not served in this version.
     pub async fn metadata(&self, name: &str) -> Result<Option<Item>> {
         let request = self.requests.get_metadata(name, &GetParams::default());
-        found(self.send("read", name, request).await)
+        match self.send::<Item>("read", name, request).await {
+            Err(error) if error.is_object_missing() => Ok(None),
+            read => read.map(Some),
+        }
     }
 
     /// Calls `visit` for each object of a consistent list.

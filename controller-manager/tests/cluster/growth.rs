@@ -24,6 +24,8 @@ impl Requests {
 enum Server {
     Coracle,
     WithoutInventory,
+    /// Serves ConfigMaps to lists and watches, but no longer to a read of `owner`.
+    WithdrawnVersion,
 }
 
 async fn start_recording(account: &'static str, server: Server) -> (Cluster, Requests) {
@@ -49,6 +51,9 @@ fn recording(client: Client, requests: Requests, server: Server) -> Client {
         let path = request.uri().path().to_owned();
         if server == Server::WithoutInventory && path.contains("inventory") {
             *request.uri_mut() = path.replace("inventory", "unknown").parse().unwrap();
+        }
+        if server == Server::WithdrawnVersion && path.ends_with("/owner") {
+            *request.uri_mut() = path.replace("/api/", "/apis/example.com/").parse().unwrap();
         }
         requests.0.lock().unwrap().push(path);
         let client = client.clone();
@@ -137,4 +142,20 @@ async fn a_namespace_is_emptied_with_and_without_the_inventory() {
         // Only the namespace `default` has a Service.
         assert_eq!(requests.count("/team/services") == 0, server == Server::Coracle);
     }
+}
+
+#[tokio::test]
+async fn an_owner_counts_as_gone_only_if_its_version_is_served() {
+    let (cluster, requests) =
+        start_recording(":generic-garbage-collector", Server::WithdrawnVersion).await;
+    let mut dependent = bare("Secret", "dependent");
+    dependent["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "unseen"}]);
+    cluster.create(dependent).await;
+    let has_retried = || async {
+        let reads = requests.count("/owner");
+        if reads > 4 { Ok(()) } else { Err(json!(reads)) }
+    };
+    cluster.eventually("repeated reads of the owner", has_retried).await;
+    assert!(!cluster.get("v1/secrets", "dependent").await.is_null());
 }
