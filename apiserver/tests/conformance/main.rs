@@ -20,6 +20,7 @@ mod forms;
 mod full_store;
 mod guards;
 mod history;
+mod inventory;
 mod jobs;
 mod listener;
 mod lists;

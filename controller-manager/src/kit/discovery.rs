@@ -62,6 +62,10 @@ impl Kinds {
         let path = format!("/apis/inventory.coracle.io/v1/namespaces/{namespace}/resources");
         match read::<Inventory>(client, &path).await {
             Ok(Some(inventory)) if inventory.kind == "Inventory" => Ok(from_lists(inventory.items)),
+            // Discovery would silently lack a kind that the server is still loading.
+            Err(error) if error.status().is_some_and(|it| matches!(it.code, 429 | 500..)) => {
+                Err(error)
+            }
             Ok(_) | Err(_) => Self::discover(client).await,
         }
     }
@@ -95,8 +99,9 @@ async fn read<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Option
             StatusCode::OK => serde_json::from_slice(&body).map_err(kube::Error::SerdeError),
             StatusCode::NOT_FOUND => Ok(None),
             _ => {
-                let status =
-                    Status { code: code.as_u16(), message: code.to_string(), ..Status::default() };
+                let sent = serde_json::from_slice::<Status>(&body);
+                let message = sent.map_or_else(|_| code.to_string(), |sent| sent.message);
+                let status = Status { code: code.as_u16(), message, ..Status::default() };
                 Err(kube::Error::Api(Box::new(status)))
             }
         }

@@ -66,7 +66,11 @@ impl Reconciler for Namespaces {
         if let Some(rest) = rest_of_delay(self.delay, since, api.now()) {
             return Ok(Some(rest));
         }
-        let result = sweep(&api.client, namespace.name()).await;
+        let mut result = sweep(&api.client, namespace.name()).await;
+        if result.is_empty() {
+            // During the sweep, an admitted create may have arrived, or a kind may have changed its version.
+            result = sweep(&api.client, namespace.name()).await;
+        }
         if result.is_empty() {
             let mut others = namespace.spec.finalizers.clone();
             others.retain(|name| name != CONTENT_FINALIZER);

@@ -24,6 +24,8 @@ impl Requests {
 enum Server {
     Coracle,
     WithoutInventory,
+    /// Its first inventory is empty.
+    LateObjects,
     /// Serves ConfigMaps to lists and watches, but no longer to a read of `owner`.
     WithdrawnVersion,
 }
@@ -51,6 +53,12 @@ fn recording(client: Client, requests: Requests, server: Server) -> Client {
         let path = request.uri().path().to_owned();
         if server == Server::WithoutInventory && path.contains("inventory") {
             *request.uri_mut() = path.replace("inventory", "unknown").parse().unwrap();
+        }
+        if server == Server::LateObjects
+            && requests.count("/resources") == 0
+            && path.ends_with("/resources")
+        {
+            *request.uri_mut() = path.replace("team", "empty").parse().unwrap();
         }
         if server == Server::WithdrawnVersion && path.ends_with("/owner") {
             *request.uri_mut() = path.replace("/api/", "/apis/example.com/").parse().unwrap();
@@ -131,7 +139,7 @@ async fn a_new_kind_is_collected_without_a_discovery() {
 
 #[tokio::test]
 async fn a_namespace_is_emptied_with_and_without_the_inventory() {
-    for server in [Server::Coracle, Server::WithoutInventory] {
+    for server in [Server::Coracle, Server::WithoutInventory, Server::LateObjects] {
         let (cluster, requests) = start_recording(":namespace-controller", server).await;
         define_widgets(&cluster).await;
         cluster.create(bare("Namespace", "team")).await;
@@ -140,7 +148,7 @@ async fn a_namespace_is_emptied_with_and_without_the_inventory() {
         cluster.until("v1/namespaces", "team", "no namespace", Value::is_null).await;
         assert!(cluster.api_in("team", WIDGETS).get_opt("w").await.unwrap().is_none());
         // Only the namespace `default` has a Service.
-        assert_eq!(requests.count("/team/services") == 0, server == Server::Coracle);
+        assert_eq!(requests.count("/team/services") > 0, server == Server::WithoutInventory);
     }
 }
 
