@@ -289,16 +289,26 @@ fn the_clients_of_applications_reach_a_copy_only_once_it_takes_over() {
     shell.ok(&format!("grep 'start the copy with --secure-port=6443 {FIXED}' notes"));
 
     shell.ok(&format!("coracle up -d --data-dir copy 2>notes; grep 'not inherit {FIXED}' notes"));
-    eventually("the copy's own ports", || {
-        let bridge = shell
-            .ok(r"coracle status --data-dir copy | sed -n 's/^node port *\(.*\):30080.*/\1/p'");
-        is_open(&bridge, 30080) && is_open(&bridge, 7081)
-    });
+    let bridge = || {
+        shell.ok(r"coracle status --data-dir copy >status || :; sed -n 's/^node port *\(.*\):30080.*/\1/p' status")
+    };
+    let has_own_ports = || is_open(&bridge(), 30080) && is_open(&bridge(), 7081);
+    eventually("the copy's own ports", has_own_ports);
+    shell.ok("grep -x 5001 copy/registry/former-ports");
     for port in PORTS.into_iter().chain([443, 8080, 8443]) {
         assert!(!is_on_machine(port), "{port}");
     }
 
-    shell.ok("coracle down --data-dir copy");
+    shell.ok("coracle up -d --data-dir a");
+    eventually("the original beside its copy", || PORTS.into_iter().all(is_on_machine));
+    shell.ok("kubectl --kubeconfig copy/admin.kubeconfig label pod web app-");
+    eventually("the copy's refusal, where the original would answer", || {
+        let address = bridge();
+        !address.is_empty() && !is_open(&address, 30080)
+    });
+    shell.ok("kubectl --kubeconfig copy/admin.kubeconfig label pod web app=web");
+
+    shell.ok("coracle down --data-dir a; coracle down --data-dir copy");
     shell.ok(&format!(
         "coracle up -d --data-dir copy --ingress --registry --secure-port=6443 {FIXED}"
     ));

@@ -21,10 +21,16 @@ pub struct PublishedPorts {
 pub struct Bound(Vec<(Published, u16)>);
 
 impl PublishedPorts {
-    /// Fails unless all ports can be had.
-    pub fn of(options: &Settings) -> anyhow::Result<Self> {
+    /// Fails unless all ports can be had. `has_open_node_ports` is false if node ports are at the bridge alone.
+    pub fn of(options: &Settings, has_open_node_ports: bool) -> anyhow::Result<Self> {
+        let node_ports = &options.api.service_node_port_range;
+        let is_of_service = |port: &PublishedPort| {
+            has_open_node_ports
+                && port.host_port == port.node_port
+                && node_ports.contains(&port.node_port)
+        };
         let (of_services, relayed) =
-            options.per_node.publish.iter().copied().partition(|port| is_of_service(port, options));
+            options.per_node.publish.iter().copied().partition(is_of_service);
         let ports = Self { bind_address: options.bind_address, relayed, of_services };
         ports.bind_where(|_| true).map(drop)?;
         Ok(ports)
@@ -59,12 +65,6 @@ impl PublishedPorts {
         }
         Ok(Bound(sockets))
     }
-}
-
-/// True for a node port that is published under its own number.
-pub fn is_of_service(port: &PublishedPort, options: &Settings) -> bool {
-    port.host_port == port.node_port
-        && options.api.service_node_port_range.contains(&port.node_port)
 }
 
 pub fn bind(port: &PublishedPort, bind_address: IpAddr) -> anyhow::Result<Published> {

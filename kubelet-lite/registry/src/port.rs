@@ -13,6 +13,7 @@ use crate::storage::Storage;
 /// connection at the next start.
 const USUAL: RangeInclusive<u16> = 5001..=5100;
 const PORT_FILE: &str = "port";
+const FORMER_PORTS_FILE: &str = "former-ports";
 
 /// Listeners on the addresses of `localhost`.
 pub struct Loopback {
@@ -40,6 +41,28 @@ impl Loopback {
         let text = file::optional(std::fs::read_to_string(&path))
             .with_context(|| format!("cannot read {}", path.display()))?;
         Ok(text.and_then(|text| text.trim().parse().ok()))
+    }
+
+    /// The ports by which the images of a copied registry may be named.
+    pub fn former_ports(storage: &Storage) -> anyhow::Result<Vec<u16>> {
+        let path = storage.root().join(FORMER_PORTS_FILE);
+        let text = file::optional(std::fs::read_to_string(&path))
+            .with_context(|| format!("cannot read {}", path.display()))?;
+        Ok(text.unwrap_or_default().lines().filter_map(|line| line.parse().ok()).collect())
+    }
+
+    /// Adds to [`Self::former_ports`].
+    pub fn add_former_port(storage: &Storage, port: u16) -> anyhow::Result<()> {
+        let mut ports = Self::former_ports(storage)?;
+        if ports.contains(&port) {
+            return Ok(());
+        }
+        ports.push(port);
+        let path = storage.root().join(FORMER_PORTS_FILE);
+        let lines: Vec<String> = ports.iter().map(u16::to_string).collect();
+        file::replace(&path, lines.join("\n").as_bytes(), file::PUBLIC, Survives::PowerLoss)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(())
     }
 
     /// Binds the port of `--registry-port`, or else the best one that is not `reserved`, and keeps it.

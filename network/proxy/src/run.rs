@@ -248,8 +248,9 @@ impl Proxy {
             cluster.dns.redirect(&mut endpoints, &self.sources.built_in_dns().0);
         }
         let service = self.sources.services.get(&key);
-        let plan =
+        let mut plan =
             service.as_ref().map(|service| Plan::of(service, &endpoints)).unwrap_or_default();
+        plan.confine(&self.settings.config);
         self.report_size(&key, service, &plan);
         self.pending.extend(self.claims.set(&key, plan.routes));
         match plan.health_check {
@@ -276,10 +277,11 @@ impl Proxy {
 
     /// Node ports are bound before they get rules; other addresses can be bound only once they exist.
     async fn carry_out(&mut self) -> Result<Mode, Error> {
+        let reserves_node_ports = !self.settings.config.shares_node_ports;
         let mut routes = vec![];
         for frontend in self.pending.clone() {
             let mut route = self.claims.route(&frontend).cloned();
-            if frontend.is_node_port() {
+            if frontend.is_node_port() && reserves_node_ports {
                 self.listen(frontend).await;
                 // On a shared host, a rule must not take over another program's port.
                 let is_shared = self.options.embedding.is_some();
@@ -297,7 +299,7 @@ impl Proxy {
             self.options.notices.about_node("ProxyDegraded", warning);
         }
         for frontend in std::mem::take(&mut self.pending) {
-            match (frontend.is_node_port(), mode == Mode::Userspace) {
+            match (frontend.is_node_port() && reserves_node_ports, mode == Mode::Userspace) {
                 (true, _) => {}
                 (false, true) => self.listen(frontend).await,
                 (false, false) => _ = self.listeners.set(frontend, None, &self.settings).await,

@@ -57,6 +57,7 @@ entries! {
     Lock                    "lock"                      Never       File;
     Origin                  "last-place"                Never       File;
     Lineage                 "copied-from.json"          Never       File;
+    Takeover                "took-over.json"            Never       File;
     Settings                "settings.json"             Otherwise   File;
     Unfinished              ".new-#-#"                  Never       File;
     KnownServers            "*.kubeconfig.servers"      Never       File;
@@ -70,7 +71,7 @@ entries! {
     Temporary               "temporary"                 Never       File;
     StatusSocket            "status.sock"               Never       File;
     Audit                   "audit"                     Never       Only(&["audit.log", "audit-#-*.log"]);
-    Registry                "registry"                  Never       Only(&["blobs", "port", "repositories", "uploads"]);
+    Registry                "registry"                  Never       Only(&["blobs", "former-ports", "port", "repositories", "uploads"]);
     Manifests               "manifests.json"            Never       File;
     // Certificates.
     Pki                     "pki"                       Always      Only(KEYS);

@@ -47,7 +47,23 @@ pub fn originals(path: &Path) -> Vec<Original> {
         theirs.len() > generation && theirs.iter().any(is_self)
     };
     ancestors.retain(|other| !is_self(other) && !is_descendant(other));
-    ancestors.into_iter().filter_map(|other| Original::at(other, path)).collect()
+    let mut originals: Vec<Original> =
+        ancestors.into_iter().filter_map(|other| Original::at(other, path)).collect();
+    let takeover: Option<(PathBuf, u16)> = files::read_json(&Entry::Takeover.at(path)).ok();
+    if let Some((replaced, port)) = takeover
+        && let Some(original) = originals.iter_mut().find(|original| original.path == replaced)
+    {
+        original.port = port;
+    }
+    originals
+}
+
+/// Records the original whose place `path` has taken, with its port. If that directory is started again it gets
+/// another port, which must not undo the takeover.
+pub fn set_replaced(path: &Path, original: Option<&Original>) -> anyhow::Result<()> {
+    let file = Entry::Takeover.at(path);
+    let Some(original) = original else { return files::remove(&file) };
+    files::write(&file, files::PRIVATE, &serde_json::to_vec(&(&original.path, original.port))?)
 }
 
 /// All ancestors of `path`, nearest first, whether they still exist or not.
@@ -112,6 +128,11 @@ mod tests {
         assert_eq!(paths("c"), [root.join("b"), root.join("a")]);
         fs::remove_dir_all(root.join("b"))?;
         assert_eq!(paths("c"), [root.join("a")]);
+        let replaced = Original { path: root.join("a"), port: 7000, is_on_this_host: true };
+        for (original, port) in [(Some(&replaced), 7000), (None, API_PORT)] {
+            set_replaced(&root.join("c"), original)?;
+            assert_eq!(originals(&root.join("c"))[0].port, port);
+        }
         fs::remove_dir_all(root.join("a"))?;
         copy("c", "a")?;
         assert_eq!(paths("a"), [root.join("c")]);

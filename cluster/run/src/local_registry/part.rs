@@ -19,7 +19,9 @@ use kubelet_lite::checkpoint::blocking;
 use local::data_dir::lineage::Original;
 use network::node_netns;
 use run_process::supervisor::Stage;
+use settings::cluster::Settings;
 use settings::cluster::registry::LocalRegistryOptions;
+use settings::node::registries::add_mirror;
 use tokio_util::sync::CancellationToken;
 
 use super::hosting;
@@ -36,8 +38,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 pub struct LocalRegistry {
     /// `None` if it is off.
     port: Option<u16>,
-    /// The port that a copy leaves to its eldest original.
-    left_port: Option<u16>,
+    /// The other ports by which the images of a copy are named.
+    former_ports: Vec<u16>,
     storage: Storage,
     stage: Stage,
 }
@@ -52,7 +54,7 @@ impl LocalRegistry {
     ) -> anyhow::Result<Self> {
         let storage = Storage::of(data_dir);
         if !options.registry {
-            return Ok(Self { port: None, left_port: None, storage, stage });
+            return Ok(Self { port: None, former_ports: Vec::new(), storage, stage });
         }
         storage.create().with_context(|| format!("cannot create {}", storage.root().display()))?;
         let port_of = |original: &Original| Loopback::last_port(&Storage::of(&original.path));
@@ -64,11 +66,27 @@ impl LocalRegistry {
             (None | Some(0), Some(original)) => port_of(original)?.or(options.registry_port),
             (given, _) => given,
         };
+        if let Some(last) = Loopback::last_port(&storage)?
+            && (reserved.contains(&last) || (copy.replaced().is_some() && given != Some(last)))
+        {
+            Loopback::add_former_port(&storage, last)?;
+        }
         let loopback = Arc::new(Loopback::choose(&storage, given, &reserved)?);
-        let left_port = reserved.pop().filter(|port| *port != loopback.port);
+        let mut former_ports = Loopback::former_ports(&storage)?;
+        former_ports.retain(|port| *port != loopback.port);
         let port = Some(loopback.port);
         stage.part("registry", (storage.clone(), loopback), serve);
-        Ok(Self { port, left_port, storage, stage })
+        Ok(Self { port, former_ports, storage, stage })
+    }
+
+    /// `options` with this registry as the mirror of its former ports.
+    pub fn node_options(&self, options: &Settings) -> Box<Settings> {
+        let mut options = Box::new(options.clone());
+        let Some(address) = self.address() else { return options };
+        for former in &self.former_ports {
+            add_mirror(&mut options, format!("localhost:{former}"), format!("http://{address}"));
+        }
+        options
     }
 
     /// Serves the pods of a node that is not isolated, at the address that the machine's names have for them.
@@ -112,9 +130,9 @@ impl LocalRegistry {
             "the registry is at {address}: `docker push {address}/NAME`, and pods run that image; \
              every pod and every user of this host can push to it"
         );
-        let Some(left) = self.left_port else { return Some(note) };
+        let Some(former) = self.former_ports.first() else { return Some(note) };
         Some(format!(
-            "{note}. This copy leaves localhost:{left}, and the images named by it, to its original (--registry-port)"
+            "{note}. It was at localhost:{former}, and still serves pods the images of that name (--registry-port)"
         ))
     }
 

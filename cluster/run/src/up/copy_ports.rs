@@ -66,6 +66,32 @@ impl CopyPorts {
         self.own_port().is_some()
     }
 
+    /// True if the node ports are at the address of the copy's bridge alone.
+    pub fn confines_node_ports(&self, options: &Settings) -> bool {
+        let services = &options.services;
+        self.is_beside_original() && !services.no_proxy && !services.proxy.has_node_port_addresses()
+    }
+
+    /// The note for each start of a copy whose pods run on the machine's network.
+    pub fn workload_note(&self) -> Option<String> {
+        let original = self.spared().iter().rfind(|original| original.is_on_this_host)?;
+        Some(format!(
+            "this copy leaves the machine's host ports and the external addresses of Services to {}, unless you add \
+             --secure-port={}. Pods with hostNetwork, a CNI plugin or a CRI runtime still take that cluster's ports",
+            original.path.display(),
+            original.port
+        ))
+    }
+
+    /// Records whether this start takes an original's place. A full disk does not fail the start.
+    pub fn record(&self, path: &Path) {
+        if !self.originals.is_empty()
+            && let Err(error) = lineage::set_replaced(path, self.replaced())
+        {
+            tracing::warn!("{error:#}");
+        }
+    }
+
     /// The originals that keep their ports, nearest first.
     pub fn spared(&self) -> &[Original] {
         if self.is_beside_original() { &self.originals } else { &[] }

@@ -144,6 +144,7 @@ impl Life<'_> {
             data_dir.path(),
             supervisor.stage(),
         )?;
+        copy.record(data_dir.path());
         let node_address = options.node_address();
         let host = watch::start(node_address, addressing(options));
         let url = inside::api_url().unwrap_or_else(|| listeners.urls.apiserver.clone());
@@ -166,8 +167,9 @@ impl Life<'_> {
                 .await?;
 
         let options = &signals.or_stop(role.node_options(&cluster)).await?;
+        let of_nodes = registry.node_options(options);
         let nodes =
-            Nodes::start(options, &copy, data_dir, &cluster, kubelet, &tls, &claimed).await?;
+            Nodes::start(&of_nodes, &copy, data_dir, &cluster, kubelet, &tls, &claimed).await?;
         if nodes.run_containers() {
             services.attach(&data_dir.runtime(), &cluster, &tls).await;
             registry.open_to_pods(&data_dir.runtime())?;

@@ -67,7 +67,8 @@ impl Nodes {
         tls: &Tls,
         volumes_claimed: &CancellationToken,
     ) -> anyhow::Result<Self> {
-        let (ports, roster) = (PublishedPorts::of(options)?, Roster::read(data_dir.path())?);
+        let ports = PublishedPorts::of(options, !copy.confines_node_ports(options))?;
+        let roster = Roster::read(data_dir.path())?;
         anyhow::ensure!(
             roster.further.is_empty() || options.is_simulated() || options.can_have_further_nodes(),
             "this cluster has additional nodes, which need `coracle up` with the built-in runtime and \

@@ -11,7 +11,6 @@ use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, load_balancer, unserved};
 use run_admin::manifests::client_of;
 use run_data_plane::{Dns, Legacy, Plan, User};
-use run_isolated::published;
 use run_process::endpoint::Address;
 use run_process::host::rootless;
 use run_process::leading::{Work, under_lease};
@@ -33,6 +32,8 @@ use crate::node::services::{Ways, add_route, embedding};
 /// The user of all that kube-proxy's role does not allow.
 const CONTROLLER: &str = User::Ingress.name();
 const INGRESS: &str = "the built-in Ingress (k3s's `disable: traefik` turns it off)";
+const NO_BALANCER_ON_NODES: &str = "--load-balancer-on-nodes has no effect in this copy, whose node has the address \
+    of its original; give it other addresses with --load-balancer-pool";
 const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
 
 pub struct Services {
@@ -51,6 +52,8 @@ pub struct Services {
     is_server: bool,
     /// True for a copy that has its node ports at its bridge alone.
     confines_node_ports: bool,
+    /// The note of a copy, if it turns out to run containers.
+    copy_note: Option<String>,
     tasks: Stage,
     /// Remarks about default ports that were replaced.
     pub notes: Vec<String>,
@@ -66,22 +69,31 @@ impl Services {
     ) -> anyhow::Result<Self> {
         all.check_services()?;
         check_privileges(&all.services).map_err(|text| Usage(text.to_owned()))?;
-        let (options, bind_address) = (all.services.clone(), all.bind_address);
+        let mut options = all.services.clone();
+        let bind_address = all.bind_address;
         let mut legacy = Legacy::find(runtime_dir).await;
         let mut ingress = match options.has_edge() {
             false => None,
             true => Some(IngressPorts::bind(all, copy, runtime_dir, &mut legacy).await?),
         };
-        let notes = ingress.iter_mut().flat_map(|ports| ports.notes.drain(..)).collect();
+        let mut notes: Vec<String> =
+            ingress.iter_mut().flat_map(|ports| ports.notes.drain(..)).collect();
+        // Without root, external addresses exist only in the network of the pods.
+        if copy.is_beside_original() && !rootless::is_entered() {
+            let own = options.load_balancer_pool.clone().unwrap_or_default();
+            options.proxy.external_addresses = Some(own);
+            // A file of k3s turns this on without naming it.
+            if std::mem::take(&mut options.load_balancer_on_nodes) {
+                notes.push(NO_BALANCER_ON_NODES.to_owned());
+            }
+        }
         let of_ingress =
             ingress.iter().flat_map(|ports| &ports.numbers).map(|port| (port.bound, INGRESS));
         let of_store =
             [all.client_port, all.peer_port].into_iter().flatten().map(|port| (port, "the store"));
-        let are_node_ports_chosen = options.no_proxy
-            || options.proxy.has_node_port_addresses()
-            || all.per_node.publish.iter().any(|port| published::is_of_service(port, all));
         Ok(Self {
-            confines_node_ports: copy.is_beside_original() && !are_node_ports_chosen,
+            confines_node_ports: copy.confines_node_ports(all),
+            copy_note: copy.workload_note(),
             reserved: options.load_balancer_on_nodes.then(|| of_ingress.chain(of_store).collect()),
             options,
             ranges: all.service_ranges.clone(),
@@ -106,6 +118,7 @@ impl Services {
 
     /// Notes the pod network of a node with containers, and routes the service range to it.
     pub async fn attach(&mut self, runtime_dir: &Path, cluster: &ControlPlane, tls: &Tls) {
+        self.notes.extend(self.copy_note.take());
         let Some(mut embedding) = embedding(runtime_dir) else { return };
         (embedding.service_range, embedding.ipv6_service_range) =
             (self.ranges.v4(), self.ranges.get().v6());
@@ -116,8 +129,7 @@ impl Services {
             let bridge = IpAddr::from(network::ipam::gateway(embedding.pod_range));
             self.options.proxy.node_port_range = Some(bridge.into());
             self.notes.push(format!(
-                "this copy leaves the machine's node ports and host ports to its original, and has its own at \
-                 {bridge}; --publish leads other ports there"
+                "this copy has its node ports and host ports only at {bridge}; --publish leads ports of the machine there"
             ));
         }
         let is_on_bridge = cluster.node_address.is_loopback() || node_netns::is_separate();

@@ -2,6 +2,7 @@
 
 use ipnet::IpNet;
 use proxy::config::{Config, FIELDS};
+use proxy::load_balancer::Pool;
 use tokio::sync::watch;
 
 use crate::declaration::Declared;
@@ -15,9 +16,12 @@ pub struct ProxyArguments {
     #[setting(scope = EachNode, topic = Network, adds_to_file, ignored_in_tests)]
     #[setting(address = Argument(NODE_PORT_ADDRESSES))]
     kube_proxy_arg: Vec<(usize, String)>,
-    /// The only range with node ports, whatever the ConfigMap says.
+    /// The only range in which a copy has node ports, whatever the ConfigMap says.
     #[arg(skip)]
     pub node_port_range: Option<IpNet>,
+    /// The only external addresses that a copy serves.
+    #[arg(skip)]
+    pub external_addresses: Option<Pool>,
 }
 
 impl ProxyArguments {
@@ -46,7 +50,9 @@ impl ProxyArguments {
         if let Some(range) = self.node_port_range {
             config.node_port_ranges = vec![range];
             config.node_ports_on_primary = false;
+            config.shares_node_ports = true;
         }
+        config.external_addresses.clone_from(&self.external_addresses);
         for (at, value) in &self.kube_proxy_arg {
             (FIELDS[*at].set)(&mut config, value).expect("`setting` has tried the value");
         }
@@ -81,7 +87,8 @@ mod tests {
         let kube_proxy_arg = flags.iter().map(|flag| setting(flag).expect("accepted")).collect();
         let (config_map, source) = watch::channel(Config::default());
         let (config, following) =
-            ProxyArguments { kube_proxy_arg, node_port_range: None }.over(source);
+            ProxyArguments { kube_proxy_arg, node_port_range: None, external_addresses: None }
+                .over(source);
         assert!(config.borrow().masquerade_all);
         config_map.send_replace(Config { masquerade_bit: 3, ..Config::default() });
         drop(config_map);

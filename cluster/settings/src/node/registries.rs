@@ -5,8 +5,10 @@ use kubelet_lite::RuntimeKind;
 use kubelet_lite::pod::credentials::{NodeCredentials, ProviderConfig, Providers};
 use local::exit::Usage;
 
+use crate::cluster::Settings;
 use crate::declaration::Declared;
-use crate::kinds::{Directory, Input, OptionalInput, owned};
+use crate::kinds::{Directory, Input, Kind, OptionalInput, owned};
+use crate::{Values, key};
 
 #[derive(Clone, Debug, Declared)]
 #[setting(scope = EachNode, topic = Images)]
@@ -40,6 +42,17 @@ pub struct RegistryOptions {
     #[arg(long, value_name = "DIR", requires = "image_credential_provider_config")]
     #[setting(ignored_in_tests)]
     image_credential_provider_bin_dir: Option<Directory>,
+    /// The mirrors of [`add_mirror`], which other runtimes do not refuse.
+    #[arg(skip)]
+    own_mirrors: Vec<(String, String)>,
+}
+
+/// Adds a mirror that no flag names. Nodes in processes of their own get it from the record.
+pub fn add_mirror(settings: &mut Settings, registry: String, address: String) {
+    let mut flag = Values::default();
+    flag.set(key!("registry-mirror"), Kind::Plain, format!("{registry}={address}"));
+    settings.record.values.append(flag);
+    settings.containers.registries.own_mirrors.push((registry, address));
 }
 
 impl RegistryOptions {
@@ -80,7 +93,7 @@ impl RegistryOptions {
         Registries {
             file: owned(&self.private_registry),
             directories: Vec::from_iter(owned(&self.registry_hosts_dir)),
-            mirrors: self.registry_mirror.clone(),
+            mirrors: self.registry_mirror.iter().chain(&self.own_mirrors).cloned().collect(),
             reads_usual_places: true,
             insecure: self.insecure_registry.clone(),
             mirrors_only: self.disable_default_registry_endpoint,

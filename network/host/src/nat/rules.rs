@@ -33,16 +33,20 @@ pub fn stage(table: &mut Table, names: &Names, cluster: IpNet, forwards: &[Forwa
     // The kernel's fib module is needed by host ports alone.
     if !forwards.is_empty() {
         table.add_chain("host_ports", &Vec::from_iter(forwards.iter().map(translation)));
+        // Ports of the cluster's own addresses come before the same ports that another cluster has at all addresses.
+        let is_own = |address: Ipv4Addr| cluster.contains(&IpAddr::V4(address));
+        let are_all_own = forwards.iter().all(|(_, port)| port.host_ip.is_some_and(is_own));
+        let priority = DNAT - i32::from(are_all_own);
         // IPv6 routes nothing from loopback. A refusal sends clients of localhost on to 127.0.0.1.
         let localhost = Term::Address(To, IsNot, IpAddr::from(Ipv6Addr::LOCALHOST).into());
         let mut rule = Vec::from_iter((!is_ipv4).then_some(localhost));
         rule.extend([Term::Local(To), Term::Then(Verdict::Jump("host_ports".to_owned()))]);
-        table.add_base_chain("output", (Nat, Hook::Output, DNAT), std::slice::from_ref(&rule));
+        table.add_base_chain("output", (Nat, Hook::Output, priority), std::slice::from_ref(&rule));
         // Translation comes before the kernel's own check, and would open a port of 127.0.0.1 to neighbours.
         if is_ipv4 {
             rule.insert(0, Term::Address(To, IsNot, LOOPBACK));
         }
-        table.add_base_chain("prerouting", (Nat, Hook::Prerouting, DNAT), &[rule]);
+        table.add_base_chain("prerouting", (Nat, Hook::Prerouting, priority), &[rule]);
     }
     let leaving = [Term::Address(From, Is, cluster), Term::Address(To, IsNot, cluster)];
     // A pod has the MTU that the host had at its start. A VPN may have come since, or serve some routes only.

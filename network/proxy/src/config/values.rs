@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 
+use crate::load_balancer::Pool;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mode {
     Nftables,
@@ -31,6 +33,11 @@ pub struct Config {
     pub node_port_ranges: Vec<IpNet>,
     pub node_ports_on_primary: bool,
     pub localhost_node_ports: bool,
+    /// True for a copy whose original has the same node ports at all addresses of the host. The copy's rules then
+    /// come first, and it binds no socket, which would keep the original from binding its own.
+    pub shares_node_ports: bool,
+    /// The only external addresses that a copy serves; `None` for all.
+    pub external_addresses: Option<Pool>,
     pub sync_period: Duration,
     pub min_sync_period: Duration,
     pub ipvs: Ipvs,
@@ -64,6 +71,8 @@ impl Default for Config {
             node_port_ranges: vec![],
             node_ports_on_primary: false,
             localhost_node_ports: true,
+            shares_node_ports: false,
+            external_addresses: None,
             sync_period: Duration::from_secs(30),
             min_sync_period: Duration::ZERO,
             ipvs: Ipvs::default(),

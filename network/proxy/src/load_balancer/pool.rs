@@ -17,7 +17,7 @@ use crate::views::Service;
 const SPECIAL: [&str; 5] = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3", "::/8", "fe00::/7"];
 
 /// First and last addresses of ranges.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pool(Vec<(IpAddr, IpAddr)>);
 
 /// Addresses by the uid of their Service. Kept between passes, because the cache lags behind our writes.

@@ -9,6 +9,7 @@ use ipnet::IpNet;
 use network::Protocol;
 
 use super::{Endpoint, Exposure, Family, Frontend, Policy, Route, ServicePort};
+use crate::config::Config;
 use crate::objects::{addresses, port_number};
 use crate::views::{Port, Service, ServiceSpec};
 
@@ -76,6 +77,19 @@ impl Plan {
         let health_check = port_number(spec.health_check_node_port)
             .map(|port| HealthCheck { port, local_endpoints: local_pods(endpoints) });
         Self { routes, health_check, cut_at }
+    }
+
+    /// Removes what a copy of a cluster leaves to its original.
+    pub fn confine(&mut self, config: &Config) {
+        if config.shares_node_ports {
+            self.health_check = None;
+        }
+        if let Some(own) = &config.external_addresses {
+            self.routes.retain(|(frontend, route)| {
+                matches!(route.exposure, Exposure::ClusterIp | Exposure::NodePort)
+                    || own.overlaps(IpNet::from(frontend.address.ip()))
+            });
+        }
     }
 }
 
@@ -155,6 +169,24 @@ mod tests {
         let service = crate::objects::of(json!({"metadata": {}, "spec": spec, "status": {}}));
         let plan = Plan::of(&service, &[]);
         assert_eq!((plan.routes.len(), plan.cut_at), (62 * 999, Some(63)));
+    }
+
+    #[test]
+    fn a_copy_serves_only_the_external_addresses_of_its_own_pool() {
+        let spec = json!({
+            "clusterIPs": ["10.96.0.5"],
+            "externalIPs": ["192.0.2.1"],
+            "ports": [{"port": 80, "nodePort": 30080}],
+        });
+        let ingress = json!([{"ip": "192.0.2.2"}, {"ip": "192.0.2.3"}]);
+        let status = json!({"loadBalancer": {"ingress": ingress}});
+        let service = crate::objects::of(json!({"metadata": {}, "spec": spec, "status": status}));
+        let mut plan = Plan::of(&service, &[]);
+        plan.confine(&Config::default());
+        assert_eq!(plan.routes.len(), 5);
+        plan.confine(&Config { external_addresses: "192.0.2.3".parse().ok(), ..Config::default() });
+        let served: Vec<String> = plan.routes.iter().map(|(to, _)| to.to_string()).collect();
+        assert_eq!(served, ["10.96.0.5:80/tcp", "node port 30080/tcp", "192.0.2.3:80/tcp"]);
     }
 
     #[test]

@@ -155,9 +155,11 @@ impl Ruleset<'_> {
                 outgoing.push(vec![service, Interface(To, IsNot, bridge), Then(Verdict::Return)]);
             }
         }
+        // Of two chains with the same priority, the one that was written last would decide.
+        let priority = DNAT_PRIORITY - i32::from(self.settings.config.shares_node_ports);
         for (hook, mut rules) in [(Hook::Prerouting, incoming), (Hook::Output, outgoing)] {
             rules.push(vec![goto(SERVICES)]);
-            table.add_base_chain(hook.keyword(), (ChainType::Nat, hook, DNAT_PRIORITY), &rules);
+            table.add_base_chain(hook.keyword(), (ChainType::Nat, hook, priority), &rules);
         }
         let (hook, mark) = (Hook::Postrouting, self.settings.config.masquerade_mark());
         let rules = [

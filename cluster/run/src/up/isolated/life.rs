@@ -93,9 +93,11 @@ impl Life<'_> {
             )?,
             copy: KubeconfigCopy::for_sudo_user(path),
         };
+        copy_ports.record(path);
+        let of_nodes = parts.registry.node_options(options);
         let api_url = parts.ports.urls.apiserver.clone();
         let ingress_flags = parts.ports.ingress_flags.clone();
-        let mut fleet = Fleet::isolated(options, path, roster, api_url, ingress_flags).await?;
+        let mut fleet = Fleet::isolated(&of_nodes, path, roster, api_url, ingress_flags).await?;
         machine::serve(&parts.stage, path, parts.registry.port()).await?;
         parts.ports.serve(&parts.stage, &fleet.serving.subscribe());
         let outcome = tokio::select! {
