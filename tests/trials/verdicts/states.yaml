@@ -99,7 +99,7 @@ Endpoints/web:
 EndpointSlice/web:
   many:
     addressType: IPv6
-    endpoints: [{addresses: ["FD00::1", "fd00::2", "fd00::3", "fd00::4"]}]
+    endpoints: [{addresses: ["fd00::1", "fd00::2", "fd00::3", "fd00::4"]}]
     ports: [{name: a, port: 1}, {name: b}, {name: c, port: 3}, {name: d, port: 4}]
   names: {addressType: FQDN, endpoints: [{addresses: [a.example.com]}]}
 Ingress/web:
@@ -114,9 +114,10 @@ PersistentVolumeClaim/data:
   beta: {metadata: {annotations: {volume.beta.kubernetes.io/storage-class: old}}, spec: {storageClassName: null, resources: {limits: {storage: 500m}}}}
 PersistentVolume/local:
   beta:
-    metadata: {annotations: {volume.beta.kubernetes.io/storage-class: old, volume.beta.kubernetes.io/mount-options: ro}}
+    metadata: {annotations: {volume.beta.kubernetes.io/storage-class: old}}
     spec: {nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [&os {key: beta.kubernetes.io/os, operator: Exists}]}]}}}
   ceph: {spec: {local: null, cephfs: {monitors: [a]}}}
+  options: {metadata: {annotations: {volume.beta.kubernetes.io/mount-options: ro}}, spec: {local: null, nfs: {server: a, path: /a}}}
 StorageClass/fast:
   default:
     beside:
