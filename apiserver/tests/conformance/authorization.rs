@@ -222,8 +222,8 @@ async fn a_node_requests_certificates_for_its_own_pods_and_a_signer_answers() {
     world.identify(Some(Identity::node("n")));
     world.post(uri, &request).await.expect(201);
     grant(&mut world, role("r", &["patch"], &["podcertificaterequests/status"], &[])).await;
-    let denied =
-        json!({"status": {"conditions": [{"type": "Denied", "status": "True", "reason": "No"}]}});
+    let denied = json!({"status": {"conditions": [{"type": "Denied", "status": "True",
+        "reason": "No", "lastTransitionTime": "2026-01-01T00:00:00Z"}]}});
     let refused = world.patch(&format!("{uri}/r/status"), "merge", &denied).await;
     refused.refused_with(403, "not permitted to sign");
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::backends::Family;
 use super::handlers::namesake;
 use super::objects::{Address, Conditions, Endpoint, EndpointSlice, Endpoints, Port};
-use super::slices::{MANAGED_BY, SERVICE_NAME, ports_key};
+use super::slices::{MANAGED_BY, SERVICE_NAME, canonical, ports_key};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session, owner};
@@ -110,7 +110,13 @@ fn slices(endpoints: &Endpoints) -> Vec<EndpointSlice> {
 
 fn endpoint(address: &Address) -> Endpoint {
     let Address { hostname, ip, node_name, target_ref } = address.clone();
-    Endpoint { addresses: vec![ip], hostname, node_name, target_ref, ..Endpoint::default() }
+    Endpoint {
+        addresses: vec![canonical(&ip)],
+        hostname,
+        node_name,
+        target_ref,
+        ..Endpoint::default()
+    }
 }
 
 fn metadata(endpoints: &Endpoints) -> ObjectMeta {
@@ -126,5 +132,18 @@ fn metadata(endpoints: &Endpoints) -> ObjectMeta {
         annotations: (!annotations.is_empty()).then_some(annotations),
         owner_references: Some(vec![owner::reference(endpoints)]),
         ..ObjectMeta::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mirrored_address_is_canonical() {
+        for (ip, expected) in [("FD00:0::1", "fd00::1"), ("192.0.2.1", "192.0.2.1")] {
+            let address: Address = serde_json::from_value(json!({"ip": ip})).unwrap();
+            assert_eq!(endpoint(&address).addresses, [expected]);
+        }
     }
 }

@@ -5,6 +5,7 @@
 //! repacked.
 
 use std::collections::{BTreeMap, HashMap};
+use std::net::Ipv6Addr;
 use std::sync::Arc;
 
 use base::order::Order;
@@ -74,6 +75,11 @@ fn groups(
     groups
 }
 
+/// Pods and Endpoints may spell an IPv6 address in any way, but a slice may not.
+pub(super) fn canonical(ip: &str) -> String {
+    ip.parse::<Ipv6Addr>().map_or_else(|_| ip.to_owned(), |address| address.to_string())
+}
+
 fn endpoint(
     service: &Service,
     pod: &Pod,
@@ -83,7 +89,7 @@ fn endpoint(
     let (serving, terminating) = (pod.is_ready(), pod.is_terminating());
     let ready = service.spec.publish_not_ready_addresses || (serving && !terminating);
     Endpoint {
-        addresses: vec![ip.to_owned()],
+        addresses: vec![canonical(ip)],
         conditions: Conditions {
             ready: Some(ready),
             serving: Some(serving),

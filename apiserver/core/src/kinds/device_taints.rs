@@ -21,12 +21,8 @@ impl Hooks for RuleHooks {
     fn prepare_for_update(&self, rule: &mut Value, old: &Value, context: &Context<'_>) {
         const EFFECT: &str = "spec.taint.effect";
         let same_time = at(rule, TIME) == at(old, TIME);
-        if text(rule, EFFECT) != text(old, EFFECT) && same_time {
+        if at(rule, TIME).is_none() || (text(rule, EFFECT) != text(old, EFFECT) && same_time) {
             note(rule, time_text(context.now).into());
-        } else if at(rule, TIME).is_none()
-            && let Some(time) = at(old, TIME)
-        {
-            note(rule, time.clone());
         }
     }
 }

@@ -280,6 +280,11 @@ impl Column {
         Self { format: "name".into(), ..column }
     }
 
+    /// For the few kinds whose name upstream does not mark, so that kubectl never puts the kind before it.
+    pub fn unmarked_name() -> Self {
+        Self { format: "".into(), ..Self::object_name() }
+    }
+
     pub fn age() -> Self {
         Self::new("Age", "string", "Time since the object was created.")
             .age_of("metadata.creationTimestamp")

@@ -59,7 +59,7 @@ pub use groups::storage::default_storage_class;
 pub use plain::Plain;
 pub use row::{Column, Resource, Subresource, Verb};
 pub use rule::{Check, Rule};
-pub use scale::scale;
+pub use scale::{custom_scale, scale};
 pub use service::settle_families;
 pub use stored_value::UnreadableValue;
 pub use strategy::{Deletion, Strategy};

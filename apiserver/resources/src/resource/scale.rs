@@ -4,11 +4,20 @@
 use super::{Column, Plain, Resource};
 
 pub fn scale() -> Resource {
+    row(Column::unmarked_name(), Column::age())
+}
+
+/// The Scale of a custom object, whose name and age have the types of that object's columns.
+pub fn custom_scale() -> Resource {
+    row(Column::object_name(), Column { kind: "date".into(), ..Column::age() })
+}
+
+fn row(name: Column, age: Column) -> Resource {
     Resource::row("Scale", "scales", Plain).in_group("autoscaling").columns(vec![
-        Column::object_name(),
+        name,
         Column::new("Desired", "integer", "Replicas asked for.").at("spec.replicas"),
         Column::new("Available", "integer", "Replicas there are.").at("status.replicas"),
-        Column::age(),
+        age,
     ])
 }
 

@@ -88,7 +88,7 @@ mod tests {
                 let field = rule.path.split(['.', '[']).next().unwrap_or_default();
                 assert!(schema.is_some_and(|schema| schema.field(field).is_some()), "{rule:?}");
             }
-            assert!(resource.columns.iter().any(|column| column.format == "name"), "{name}");
+            assert!(resource.columns.iter().any(|column| column.name == "Name"), "{name}");
         }
     }
 
@@ -193,59 +193,59 @@ mod tests {
     }
 
     proptest! {
-            // Each case runs every strategy several times over.
-            #![proptest_config(ProptestConfig {
-                cases: 96,
-                failure_persistence: None,
-                ..ProptestConfig::default()
-            })]
+        // Each case runs every strategy several times over.
+        #![proptest_config(ProptestConfig {
+            cases: 96,
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
 
-            /// Strategies must not depend on the schema check: with a wrongly typed value anywhere they
-            /// return, and defaulting again changes nothing.
-            #[test]
-            fn no_shape_of_object_breaks_a_strategy(
-                way in prop::collection::vec(any::<u8>(), 0..9),
-                odd in prop::sample::select(vec![
-                    Value::Null, json!(7), json!("text"), json!(true), json!([]), json!({}), json!([1]),
-                    json!({"a": 1}), json!(-1), json!([{}]),
-                ]),
-            ) {
-                let (old, mut object) = (rich(), rich());
-                distort(&mut object, &way, &odd);
-                prop_assume!(object.is_object());
-                for resource in builtin() {
-                    let strategy = &resource.strategy;
-                    let mut new = object.clone();
-                    strategy.default(&mut new);
-                    let once = new.clone();
-                    strategy.default(&mut new);
-                    prop_assert!(new == once, "{} defaults anew: {new}", resource.plural);
-                    strategy.prepare_for_create(&mut new);
-                    resource.validate(&new);
-                    for (mut new, old) in [(once.clone(), old.clone()), (old.clone(), once)] {
-                        strategy.prepare_for_update(&mut new, &old);
-                        strategy.prepare_for_status_update(&mut new, &old);
-                        strategy.prepare_for_approval(&mut new, &old);
-                        resource.validate_update(&new, &old);
-                        strategy.validate_status_update(&new, &old);
-                        strategy.validate_approval(&new, &old);
-                        for subresource in &resource.subresources {
-                            let mut new = new.clone();
-                            strategy.prepare_for_subresource(&subresource.name, &mut new, &old);
-                            strategy.validate_subresource(&subresource.name, &new, &old);
-                        }
-                        strategy.warnings(&new);
-    strategy.update_warnings(&new, &old);
-    strategy.status_warnings(&new);
-                        strategy.deletion(&new, None);
-                        prop_assert_eq!(resource.cells(&new, 0).len(), resource.columns.len());
-                        strategy.row_conditions(&new);
-                        let values = resource.selectable_values(&new).len();
-                        prop_assert_eq!(values, resource.selectable_fields.len());
-                        objects::validation::metadata::validate(&new, true, resource.name_check);
-                        objects::validation::metadata::validate_update(&new, &old);
+        /// Strategies must not depend on the schema check: with a wrongly typed value anywhere they
+        /// return, and defaulting again changes nothing.
+        #[test]
+        fn no_shape_of_object_breaks_a_strategy(
+            way in prop::collection::vec(any::<u8>(), 0..9),
+            odd in prop::sample::select(vec![
+                Value::Null, json!(7), json!("text"), json!(true), json!([]), json!({}), json!([1]),
+                json!({"a": 1}), json!(-1), json!([{}]),
+            ]),
+        ) {
+            let (old, mut object) = (rich(), rich());
+            distort(&mut object, &way, &odd);
+            prop_assume!(object.is_object());
+            for resource in builtin() {
+                let strategy = &resource.strategy;
+                let mut new = object.clone();
+                strategy.default(&mut new);
+                let once = new.clone();
+                strategy.default(&mut new);
+                prop_assert!(new == once, "{} defaults anew: {new}", resource.plural);
+                strategy.prepare_for_create(&mut new);
+                resource.validate(&new);
+                for (mut new, old) in [(once.clone(), old.clone()), (old.clone(), once)] {
+                    strategy.prepare_for_update(&mut new, &old);
+                    strategy.prepare_for_status_update(&mut new, &old);
+                    strategy.prepare_for_approval(&mut new, &old);
+                    resource.validate_update(&new, &old);
+                    strategy.validate_status_update(&new, &old);
+                    strategy.validate_approval(&new, &old);
+                    for subresource in &resource.subresources {
+                        let mut new = new.clone();
+                        strategy.prepare_for_subresource(&subresource.name, &mut new, &old);
+                        strategy.validate_subresource(&subresource.name, &new, &old);
                     }
+                    strategy.warnings(&new);
+                    strategy.update_warnings(&new, &old);
+                    strategy.status_warnings(&new);
+                    strategy.deletion(&new, None);
+                    prop_assert_eq!(resource.cells(&new, 0).len(), resource.columns.len());
+                    strategy.row_conditions(&new);
+                    let values = resource.selectable_values(&new).len();
+                    prop_assert_eq!(values, resource.selectable_fields.len());
+                    objects::validation::metadata::validate(&new, true, resource.name_check);
+                    objects::validation::metadata::validate_update(&new, &old);
                 }
             }
         }
+    }
 }

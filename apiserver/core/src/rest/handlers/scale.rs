@@ -3,7 +3,7 @@
 use objects::fields::{ensure, text};
 use objects::validation::FieldError;
 use resources::Status;
-use resources::resource::{Verb, scale as scale_row};
+use resources::resource::{Verb, custom_scale, scale as scale_row};
 use serde_json::json;
 
 use super::body::{current, envelope, with_version};
@@ -45,7 +45,8 @@ async fn get_scale(call: &Call, kind: &Kind) -> Reply {
             value_response(200, &envelope)
         }
         Form::Table { version } => {
-            let table = table::value(&scale_row(), &scale, version, &table_options(call)?);
+            let row = if kind.row.custom.is_some() { custom_scale() } else { scale_row() };
+            let table = table::value(&row, &scale, version, &table_options(call)?);
             json_response(200, table)
         }
     })

@@ -68,7 +68,7 @@ fn validate_addresses(addresses: &[Value], family: &str, path: &str) -> Vec<Fiel
         match family {
             "FQDN" => errors.extend(validate_domain(address, &path_of_one)),
             "IPv4" | "IPv6" => {
-                errors.extend(values::form(&path_of_one, address, ip::address));
+                errors.extend(values::form(&path_of_one, address, ip::canonical_address));
                 let Ok(parsed) = address.parse::<IpAddr>() else { continue };
                 if parsed.is_ipv4() != (family == "IPv4") {
                     errors.push(FieldError::invalid(

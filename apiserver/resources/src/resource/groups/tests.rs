@@ -77,3 +77,19 @@ fn cells_show_their_objects() {
         assert_eq!(row.cells(&pair[1], 0)[column], pair[0], "{line}");
     }
 }
+
+#[test]
+fn a_status_update_keeps_the_claims_of_a_pod_and_drops_the_reports_on_released_devices() {
+    let claims = json!({"resourceClaimStatuses": [{"name": "a"}]});
+    let devices = json!([{"driver": "a", "pool": "b", "device": "c"}]);
+    let allocated = json!({"allocation": {"devices": {"results": devices}}, "devices": devices});
+    for (kind, stored, sent, expected) in [
+        ("Pod", &claims, &json!({}), &claims),
+        ("ResourceClaim", &allocated, &allocated, &allocated),
+        ("ResourceClaim", &allocated, &json!({"devices": devices}), &json!({})),
+    ] {
+        let mut object = json!({"status": sent});
+        row(kind).strategy.prepare_for_status_update(&mut object, &json!({"status": stored}));
+        assert_eq!(object["status"], *expected, "{kind}");
+    }
+}

@@ -13,8 +13,8 @@ use objects::validation::{FieldError, ip, names, values};
 const CONDITIONS: [&str; 3] = ["PodScheduled", "Ready", "Initialized"];
 const NO_RESTART: &str = "may not be transitioned to non-terminated state";
 
-/// Keeps what a status update cannot change or clear: owners, the QoS class, and which generation of
-/// the pod a condition is about.
+/// Keeps what a status update cannot change or clear: owners, the QoS class, the generated claims, and which
+/// generation of the pod a condition is about.
 pub(super) fn prepare(pod: &mut Value, old: &Value) {
     restore(pod, old, "spec");
     if let (Some(metadata), Some(before)) = (pod.get_mut("metadata"), old.get("metadata")) {
@@ -26,6 +26,11 @@ pub(super) fn prepare(pod: &mut Value, old: &Value) {
     }
     if number(status, "observedGeneration") == 0 {
         restore(status, before, "observedGeneration");
+    }
+    for field in ["resourceClaimStatuses", "extendedResourceClaimStatus"] {
+        if !has(status, field) {
+            restore(status, before, field);
+        }
     }
     // Several conditions of one type are allowed.
     let mut known: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();

@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use crate::resource::address_warnings;
 use objects::fields::{entry, items, text};
-use objects::validation::ip;
 
 const OLD_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 const HINTS: &str = "service.kubernetes.io/topology-mode";
@@ -39,8 +38,7 @@ pub(super) fn warnings(service: &Value) -> Vec<String> {
     for list in ["spec.clusterIPs", "spec.externalIPs", "spec.loadBalancerSourceRanges"] {
         warnings.extend(address_warnings::in_list(service, list, ""));
     }
-    warnings
-        .extend(ip::spelling_warning(text(service, "spec.loadBalancerIP"), "spec.loadBalancerIP"));
+    warnings.extend(address_warnings::in_unchecked_field(service, "spec.loadBalancerIP"));
     if has_external_ips && !is_headless && !external_name {
         let warning = "spec.externalIPs is deprecated and may no longer be implemented in some \
                        clusters";

@@ -106,8 +106,8 @@ impl Strategy for AutoscalerStrategy {
             format!("{}/{}", text(target, "kind"), text(target, "name")).into(),
             targets::shown(autoscaler).into(),
             least.unwrap_or_else(|| "<unset>".to_owned()).into(),
-            number(autoscaler, "spec.maxReplicas").to_string().into(),
-            number(autoscaler, "status.currentReplicas").to_string().into(),
+            number(autoscaler, "spec.maxReplicas").into(),
+            number(autoscaler, "status.currentReplicas").into(),
             crate::resource::age::age(autoscaler, now).into(),
         ])
     }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use objects::fields::{at, has, items, text};
-use objects::validation::{FieldError, values};
+use objects::validation::{FieldError, validate_conditions, values};
 
 const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
 /// Fields that come with a certificate, and only with one.
@@ -32,12 +32,11 @@ pub fn validate(request: &Value, old: &Value) -> Vec<FieldError> {
         return vec![FieldError::invalid("status", shown, detail)];
     }
     let conditions = items(request, "status.conditions");
-    let mut errors = Vec::new();
+    let mut errors = validate_conditions(conditions, "status.conditions");
     for (index, condition) in conditions.iter().enumerate() {
         let path = format!("status.conditions[{index}]");
         errors.extend(values::one_of(condition, "type", &path, &OUTCOMES));
         errors.extend(values::one_of(condition, "status", &path, &["True"]));
-        errors.extend(values::required(condition, "reason", &path));
     }
     if conditions.len() > 1 {
         errors.push(FieldError::invalid(
@@ -69,9 +68,9 @@ mod tests {
     fn there_is_one_outcome() {
         let pending = json!({"status": {}});
         let denied = json!({"status": {"conditions": [
-            {"type": "Denied", "status": "True", "reason": "No"}]}});
+            {"type": "Denied", "status": "True", "reason": "No", "lastTransitionTime": "2026-01-01T00:00:00Z"}]}});
         let issued = json!({"status": {"conditions": [
-            {"type": "Issued", "status": "True", "reason": "Yes"}]}});
+            {"type": "Issued", "status": "True", "reason": "Yes", "lastTransitionTime": "2026-01-01T00:00:00Z"}]}});
         assert_eq!(validate(&denied, &pending), []);
         assert_eq!(validate(&issued, &pending).len(), ISSUED.len());
         assert_eq!(validate(&issued, &denied).len(), 1);

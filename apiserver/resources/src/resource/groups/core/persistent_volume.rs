@@ -71,7 +71,9 @@ impl Strategy for VolumeStrategy {
             errors.push(FieldError::required("spec.accessModes", ""));
         }
         errors.extend(claim_spec::validate_modes(&modes, "spec.accessModes"));
-        if modes.contains(&"ReadWriteOncePod") && modes.len() > 1 {
+        if modes.contains(&"ReadWriteOncePod")
+            && modes.iter().any(|mode| *mode != "ReadWriteOncePod")
+        {
             let detail = "may not use ReadWriteOncePod with other access modes";
             errors.push(FieldError::forbidden("spec.accessModes", detail));
         }
@@ -83,6 +85,7 @@ impl Strategy for VolumeStrategy {
             &["Delete", "Recycle", "Retain"],
         ));
         errors.extend(validate_affinity(spec));
+        errors.extend(validate_mount_annotation(volume));
         errors.extend(volume_source::validate(spec));
         let recycled = text(spec, "persistentVolumeReclaimPolicy") == "Recycle";
         if recycled && text(spec, "hostPath.path") == "/" {
@@ -174,6 +177,31 @@ fn adopt_stable_labels(old: &mut Value, new: &Value) {
             }
         }
     }
+}
+
+/// The annotation is only for the types of volumes that are older than the field `mountOptions`.
+fn validate_mount_annotation(volume: &Value) -> Option<FieldError> {
+    const TYPES: [&str; 13] = [
+        "awsElasticBlockStore",
+        "azureDisk",
+        "azureFile",
+        "cephfs",
+        "cinder",
+        "gcePersistentDisk",
+        "glusterfs",
+        "iscsi",
+        "nfs",
+        "photonPersistentDisk",
+        "quobyte",
+        "rbd",
+        "vsphereVolume",
+    ];
+    MOUNT_OPTIONS.value(volume)?;
+    let is_supported = TYPES.iter().any(|field| has(&volume["spec"], field));
+    (!is_supported).then(|| {
+        let path = format!("metadata.annotations.{}", MOUNT_OPTIONS.key);
+        FieldError::forbidden(path, "may not specify mount options for this volume type")
+    })
 }
 
 fn validate_attributes_class(spec: &Value) -> Vec<FieldError> {

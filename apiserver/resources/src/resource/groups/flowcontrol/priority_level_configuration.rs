@@ -12,14 +12,7 @@ const MAX_QUEUES: i64 = 10_000_000;
 const HASH_BITS: i64 = 60;
 
 pub fn row() -> Resource {
-    let column = |name: &'static str, path: &'static str, description: &'static str| {
-        Column::new(name, "string", description).at(path).or("<none>")
-    };
-    const QUEUING: [&str; 3] = [
-        "spec.limited.limitResponse.queuing.queues",
-        "spec.limited.limitResponse.queuing.handSize",
-        "spec.limited.limitResponse.queuing.queueLengthLimit",
-    ];
+    let column = |name, description| Column::new(name, "string", description);
     Resource::row("PriorityLevelConfiguration", mandatory::LEVELS, LevelStrategy)
         .in_group(GROUP)
         .cluster_scoped()
@@ -29,16 +22,20 @@ pub fn row() -> Resource {
         .columns(vec![
             Column::object_name(),
             Column::new("Type", "string", "Whether requests are limited.").at("spec.type"),
-            column(
-                "NominalConcurrencyShares",
-                "spec.limited.nominalConcurrencyShares",
-                "Share of the server's concurrent requests.",
-            ),
-            column("Queues", QUEUING[0], "Number of queues."),
-            column("HandSize", QUEUING[1], "Number of queues that a flow may use."),
-            column("QueueLengthLimit", QUEUING[2], "Maximum number of requests in a queue."),
+            column("NominalConcurrencyShares", "Share of the server's concurrent requests.")
+                .by(|level, _| limit_cell(level, "nominalConcurrencyShares")),
+            column("Queues", "Number of queues.")
+                .by(|level, _| limit_cell(level, "limitResponse.queuing.queues")),
+            column("HandSize", "Number of queues that a flow may use.")
+                .by(|level, _| limit_cell(level, "limitResponse.queuing.handSize")),
+            column("QueueLengthLimit", "Maximum number of requests in a queue.")
+                .by(|level, _| limit_cell(level, "limitResponse.queuing.queueLengthLimit")),
             Column::age(),
         ])
+}
+
+fn limit_cell(level: &Value, path: &str) -> Value {
+    at(&level["spec"]["limited"], path).cloned().unwrap_or_else(|| "<none>".into())
 }
 
 struct LevelStrategy;

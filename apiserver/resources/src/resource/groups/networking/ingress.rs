@@ -109,11 +109,12 @@ fn validate_status(ingress: &Value, old: &Value) -> Vec<FieldError> {
 
 fn hosts(ingress: &Value) -> Value {
     let rules = items(ingress, "spec.rules");
-    let hosts = rules.iter().map(|rule| text(rule, "host")).filter(|host| !host.is_empty());
+    let mut rest = rules.iter();
+    let hosts = rest.by_ref().map(|rule| text(rule, "host")).filter(|host| !host.is_empty());
     let hosts: Vec<&str> = hosts.take(SHOWN_HOSTS).collect();
     match hosts.join(",") {
         none if none.is_empty() => "*".into(),
-        shown if hosts.len() == SHOWN_HOSTS && rules.len() > SHOWN_HOSTS => {
+        shown if !rest.as_slice().is_empty() => {
             format!("{shown} + {} more...", rules.len() - SHOWN_HOSTS).into()
         }
         shown => shown.into(),

@@ -9,7 +9,7 @@ use super::device_claim::{UNKNOWN_REQUEST, request_names, validate_references};
 use super::driver_config;
 use crate::resource::checks;
 use crate::resource::pod_spec::validate_node_terms;
-use objects::fields::{at, has, items, text};
+use objects::fields::{at, at_mut, has, items, text};
 use objects::validation::{FieldError, names, validate_conditions, values};
 
 const MAX_CONSUMERS: usize = 256;
@@ -60,22 +60,37 @@ pub fn validate(claim: &Value, old: &Value) -> Vec<FieldError> {
     if let Some(selector) = at(claim, "status.allocation.nodeSelector") {
         errors.extend(validate_node_terms(selector, "status.allocation.nodeSelector"));
     }
-    errors.extend(validate_consumers(claim));
-    errors.extend(validate_reports(claim, old));
+    errors.extend(validate_consumers(claim, old));
+    errors.extend(validate_reports(claim));
     errors
 }
 
-/// Drivers report only on devices of the claim. A report may outlast the allocation.
-fn validate_reports(claim: &Value, old: &Value) -> Vec<FieldError> {
-    let id = |device: &Value| {
-        let share = at(device, "shareID").map(|share| text(share, ""));
-        let parts = ["driver", "pool", "device"].map(|field| text(device, field));
-        parts.into_iter().chain(share).collect::<Vec<_>>().join("/")
-    };
-    let known = items(claim, "status.allocation.devices.results")
-        .iter()
-        .chain(items(old, "status.devices"));
-    let known: BTreeSet<String> = known.map(id).collect_set();
+/// Drops the drivers' reports on the devices that an update takes from the claim.
+pub fn drop_released_reports(claim: &mut Value, old: &Value) {
+    let before = allocated_devices(old);
+    let now = allocated_devices(claim);
+    let Some(Value::Object(status)) = at_mut(claim, "status") else { return };
+    let Some(Value::Array(reports)) = status.get_mut("devices") else { return };
+    reports.retain(|report| now.contains(&id(report)) || !before.contains(&id(report)));
+    if reports.is_empty() {
+        status.remove("devices");
+    }
+}
+
+fn allocated_devices(claim: &Value) -> BTreeSet<String> {
+    items(claim, "status.allocation.devices.results").iter().map(id).collect_set()
+}
+
+/// What identifies a device, or a share of it, in allocations and reports.
+fn id(device: &Value) -> String {
+    let share = at(device, "shareID").map(|share| text(share, ""));
+    let parts = ["driver", "pool", "device"].map(|field| text(device, field));
+    parts.into_iter().chain(share).collect::<Vec<_>>().join("/")
+}
+
+/// Drivers report only on devices of the claim.
+fn validate_reports(claim: &Value) -> Vec<FieldError> {
+    let known = allocated_devices(claim);
     let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
     for (device, path) in values::each(claim, "status.devices", "") {
         if !known.contains(&id(device)) {
@@ -134,12 +149,18 @@ fn validate_binding(result: &Value, path: &str) -> Vec<FieldError> {
     errors
 }
 
-fn validate_consumers(claim: &Value) -> Vec<FieldError> {
+fn validate_consumers(claim: &Value, old: &Value) -> Vec<FieldError> {
     const PATH: &str = "status.reservedFor";
     let consumers = items(claim, PATH);
     let mut errors = Vec::from_iter(checks::max_items(PATH, consumers.len(), MAX_CONSUMERS));
     if !consumers.is_empty() && !has(claim, "status.allocation") {
         let detail = "may not be specified when `allocated` is not set";
+        errors.push(FieldError::forbidden(PATH, detail));
+    } else if has(claim, "metadata.deletionTimestamp")
+        && consumers.iter().any(|consumer| !items(old, PATH).contains(consumer))
+    {
+        let detail = "new entries may not be added while `deallocationRequested` or \
+                      `deletionTimestamp` are set";
         errors.push(FieldError::forbidden(PATH, detail));
     }
     let mut seen = BTreeSet::new();

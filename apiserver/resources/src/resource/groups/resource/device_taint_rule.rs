@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{GROUP, devices, driver_config};
+use super::{GROUP, devices};
 use crate::resource::age::since;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, items, text};
 use objects::validation::{FieldError, names, validate_conditions, values};
 
@@ -43,7 +43,7 @@ impl Strategy for RuleStrategy {
         const POOL: &str = "spec.deviceSelector.pool";
         let mut errors = Vec::new();
         if let Some(driver) = at(rule, DRIVER).and_then(Value::as_str) {
-            errors.extend(driver_config::validate_driver(driver, DRIVER, false));
+            errors.extend(checks::csi_driver(DRIVER, driver));
         }
         if let Some(pool) = at(rule, POOL).and_then(Value::as_str) {
             errors.extend(super::resource_slice::validate_pool_name(pool, POOL));

@@ -93,7 +93,7 @@ fn validate_fact_name(name: &str, path: &str) -> Vec<FieldError> {
     const FORM: &str = "a valid C identifier must start with alphabetic character or '_', followed by a \
                         string of alphanumeric characters or '_'";
     let (mut errors, name) = match name.split_once('/') {
-        Some((domain, name)) => (super::driver_config::validate_driver(domain, path, true), name),
+        Some((domain, name)) => (super::driver_config::validate_driver(domain, path), name),
         None => (Vec::new(), name),
     };
     let is_word = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');

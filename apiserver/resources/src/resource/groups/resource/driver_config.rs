@@ -22,7 +22,7 @@ pub fn validate_up_to(limit: usize, holder: &Value, path: &str) -> Vec<FieldErro
             continue;
         };
         errors.extend(validate_parameters(&opaque["parameters"], format!("{path}.parameters")));
-        errors.extend(validate_driver(text(opaque, "driver"), &format!("{path}.driver"), true));
+        errors.extend(validate_driver(text(opaque, "driver"), &format!("{path}.driver")));
     }
     errors
 }
@@ -37,14 +37,13 @@ fn validate_parameters(parameters: &Value, path: String) -> Option<FieldError> {
     }
 }
 
-/// Validates the name of a driver; `caseless` where upstream also accepts upper case.
-pub fn validate_driver(name: &str, path: &str, caseless: bool) -> Vec<FieldError> {
+/// Validates the name of a driver, which may have upper case.
+pub fn validate_driver(name: &str, path: &str) -> Vec<FieldError> {
     const MAX_BYTES: usize = 63;
     if name.is_empty() {
         return vec![FieldError::required(path, "")];
     }
     let mut errors = Vec::from_iter(checks::max_bytes(path, name, MAX_BYTES));
-    let check = if caseless { names::caseless_subdomain } else { names::dns1123_subdomain };
-    errors.extend(values::form(path, name, check));
+    errors.extend(values::form(path, name, names::caseless_subdomain));
     errors
 }

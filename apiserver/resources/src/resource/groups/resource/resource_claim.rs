@@ -28,6 +28,10 @@ impl Strategy for ClaimStrategy {
         claim["status"] = json!({});
     }
 
+    fn prepare_for_status_update(&self, claim: &mut Value, old: &Value) {
+        claim_status::drop_released_reports(claim, old);
+    }
+
     fn validate(&self, claim: &Value) -> Vec<FieldError> {
         device_claim::validate(at(claim, "spec.devices").unwrap_or(&Value::Null), "spec.devices")
     }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{GROUP, device_place, device_sharing, devices, driver_config};
+use super::{GROUP, device_place, device_sharing, devices};
 use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{items, number, text};
 use objects::validation::{FieldError, names, values};
@@ -71,7 +71,7 @@ impl Strategy for SliceStrategy {
 fn validate_pool(slice: &Value) -> Vec<FieldError> {
     const NAME: &str = "spec.pool.name";
     let driver = text(slice, "spec.driver");
-    let mut errors = driver_config::validate_driver(driver, "spec.driver", false);
+    let mut errors = checks::csi_driver("spec.driver", driver);
     errors.extend(validate_pool_name(text(slice, NAME), NAME));
     let count = number(slice, "spec.pool.resourceSliceCount");
     if count <= 0 {

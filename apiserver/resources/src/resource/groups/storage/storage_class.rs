@@ -35,8 +35,7 @@ pub fn row() -> Resource {
             Column::object_name(),
             Column::new("Provisioner", "string", "Name of the provisioner.").at("provisioner"),
             Column::new("ReclaimPolicy", "string", "What becomes of a released volume.")
-                .at("reclaimPolicy")
-                .or("Delete"),
+                .at("reclaimPolicy"),
             Column::new("VolumeBindingMode", "string", "When volumes are bound.")
                 .at("volumeBindingMode")
                 .or("Immediate"),

@@ -15,7 +15,7 @@ pub fn row() -> Resource {
         .status()
         .status_keeps_metadata()
         .columns(vec![
-            Column::object_name(),
+            Column::unmarked_name(),
             Column::new("Resource", "string", "Resource whose objects are written again.")
                 .by(|migration, _| resource(migration).into()),
             Column::new("Status", "string", "Latest state of the migration.")
