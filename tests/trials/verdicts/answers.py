@@ -19,15 +19,19 @@ READ_ONLY = {"v1 ComponentStatus": "/api/v1/componentstatuses/etcd-0"}
 
 
 def answers(server: Server, schema: Schema, seed: Seed) -> dict[str, Answer]:
-    """The answer to each request, by its name. The seed's objects are deleted afterwards."""
+    """The answer to each request, by its name."""
     others = [create(server, other) for other in seed.beside]
     kind = (seed.valid["apiVersion"], seed.valid["kind"])
     # An object beside the seed may be its definition.
     found = until("the kind", lambda: server.collection(*kind), lambda found: found or not others)
     if not found:
         return {f"{seed} served": (404, None)}
-    lifecycle = Lifecycle(server, seed, seed.changes(schema), *found)
-    lifecycle.run()
+    is_newest = server.minor == server.NEWEST
+    lifecycle = Lifecycle(server, seed, [one for one in seed.changes(schema) if is_newest or not one.is_shown], *found)
+    if is_newest:
+        lifecycle.run()
+    else:
+        lifecycle.run_first_writes()
     for path in others:
         server.ask("DELETE", path)
     return lifecycle.answers
@@ -57,15 +61,22 @@ class Lifecycle:
         self._status_changes = [one for one in changes if has_status and one.path[0] == "status"]
         self._changes = [one for one in changes if not has_status or one.path[0] != "status"]
 
+    def run_first_writes(self) -> None:
+        """Keeps only status codes and objects, because an emulated version has the newest one's tables and warnings."""
+        if self._create():
+            self._try("update", self._path, self._read(), self._changes)
+            if self._status:
+                self._try("status", f"{self._path}/status", {**self._read(), "status": self._status}, self._status_changes)
+        for request, (code, parts) in self.answers.items():
+            if code < 300:
+                self.answers[request] = (code, {"object": parts["object"]})
+
     def run(self) -> None:
-        self._try("create", self._collection, self._seed.valid, self._changes)
-        if not self._store("stored", "POST", self._collection, self._seed.valid):
+        if not self._create():
             return
-        if condition := SETTLED.get(self._seed.valid["kind"]):
-            until("its status", self._read, lambda found: condition in json.dumps(found))
         self._tables("new")
         effective = self._try("update", self._path, self._read(), self._changes)
-        if condition:
+        if self._seed.valid["kind"] in SETTLED:
             # The server would rewrite the status between two updates.
             self._server.ask("DELETE", self._path)
             until("its deletion", lambda: self._server.ask("GET", self._path)[0] == 404)
@@ -76,6 +87,14 @@ class Lifecycle:
         if self._status:
             self._update_status(effective)
         self._delete()
+
+    def _create(self) -> bool:
+        self._try("create", self._collection, self._seed.valid, self._changes)
+        if not self._store("stored", "POST", self._collection, self._seed.valid):
+            return False
+        if condition := SETTLED.get(self._seed.valid["kind"]):
+            until("its status", self._read, lambda found: condition in json.dumps(found))
+        return True
 
     def _update_twice(self, first: Change) -> None:
         """Stores a change, tries the other changes of its field, and then takes it back."""

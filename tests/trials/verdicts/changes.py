@@ -33,6 +33,8 @@ class Change:
     path: Path
     name: str
     value: Any
+    # True for a value that is tried for the cells and warnings that it leads to.
+    is_shown: bool = False
 
     def __str__(self) -> str:
         steps = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in self.path)
@@ -87,7 +89,8 @@ def changes(schema: Schema, kind: str, value: Any, path: Path = ()) -> Iterator[
             yield from changes(schema, kind[2:], entry, (*path, key))
     else:
         if path:
-            yield from (Change(path, name, other) for name, other in (_values(kind) | _similar(value)).items())
+            yield from (Change(path, name, other) for name, other in _values(kind).items())
+            yield from (Change(path, name, other, is_shown=True) for name, other in _similar(value).items())
         members = schema.fields.get(kind, {}) if isinstance(value, dict) else {}
         for member, member_kind in members.items():
             if (place := (*path, member)) not in UNTOUCHED:
@@ -95,7 +98,8 @@ def changes(schema: Schema, kind: str, value: Any, path: Path = ()) -> Iterator[
                 yield Change(place, "null", None)
                 yield from changes(schema, member_kind, value.get(member), place)
                 for allowed in filter(None, schema.enums.get((kind, member), [])):
-                    yield Change(place, f"={allowed.replace(' ', '-')}", [allowed] if member_kind.startswith("[]") else allowed)
+                    other = [allowed] if member_kind.startswith("[]") else allowed
+                    yield Change(place, f"={allowed.replace(' ', '-')}", other, is_shown=True)
 
 
 def _similar(value: Any) -> dict[str, Any]:

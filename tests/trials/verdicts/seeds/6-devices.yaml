@@ -47,5 +47,5 @@ spec:
 apiVersion: resource.k8s.io/v1
 kind: DeviceTaintRule
 metadata: {name: broken}
-spec: {deviceSelector: {driver: example.com}, taint: {key: a, effect: NoExecute}}
+spec: {deviceSelector: {driver: example.com}, taint: {key: a, effect: NoExecute, timeAdded: "2002-01-01T00:00:00Z"}}
 status: {conditions: [{type: Ready, status: "True", reason: A, message: a, lastTransitionTime: "2002-01-01T00:00:00Z"}]}
