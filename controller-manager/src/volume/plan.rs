@@ -1,6 +1,7 @@
 //! Decisions about one claim. A binding takes four writes, the volume's first: whichever of them a
 //! crash interrupts, the next decision is the one that follows.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use client::Cache;
@@ -72,7 +73,7 @@ fn find(claim: &Claim, volumes: &Cache<Volume>, classes: &Cache<StorageClass>) -
             "waiting for first consumer to be created before binding".to_owned(),
         ),
         Some(class) => provision(claim, &class.provisioner),
-        None if claim.class().is_empty() => without_class(claim, classes),
+        None if claim.class().is_empty() => without_class(claim, &classes.list()),
         None => Step::Warn(
             "ProvisioningFailed",
             format!("storageclass.storage.k8s.io {:?} not found", claim.class()),
@@ -80,11 +81,16 @@ fn find(claim: &Claim, volumes: &Cache<Volume>, classes: &Cache<StorageClass>) -
     }
 }
 
-/// A claim that was created before there was a default class gets the newest one.
-fn without_class(claim: &Claim, classes: &Cache<StorageClass>) -> Step {
-    let defaults = classes.list().into_iter().filter(|class| is_default(class));
-    match defaults.max_by_key(|class| class.metadata.creation_timestamp.clone()) {
-        Some(class) if claim.spec.storage_class_name.is_none() => {
+/// A claim that was created before there was a default class gets the one that admission would give it now: the
+/// newest, and of equally old ones the first by name. An empty field or annotation asks for no class.
+fn without_class(claim: &Claim, classes: &[Arc<StorageClass>]) -> Step {
+    let wants_default = claim.spec.storage_class_name.is_none()
+        && claim.annotation("volume.beta.kubernetes.io/storage-class").is_none();
+    let defaults = classes.iter().filter(|class| is_default(class));
+    let newest =
+        defaults.max_by_key(|&class| (&class.metadata.creation_timestamp, Reverse(class.name())));
+    match newest {
+        Some(class) if wants_default => {
             Step::UpdateClaim(json!({"spec": {"storageClassName": class.name()}}))
         }
         _ => Step::Wait(
@@ -148,5 +154,26 @@ fn bind(claim: &Claim, volume: Arc<Volume>) -> Step {
         }}))
     } else {
         Step::Nothing
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_claim_that_names_no_class_gets_the_marked_default() {
+        let classes = ["b", "a", "c"].map(|name| {
+            let class = json!({"provisioner": "p", "metadata": {"name": name, "annotations": {DEFAULT_CLASS: "true"}}});
+            Arc::new(serde_json::from_value::<StorageClass>(class).unwrap())
+        });
+        let step = |annotations: Value| {
+            let claim = json!({"metadata": {"annotations": annotations}, "spec": {}, "status": {}});
+            without_class(&serde_json::from_value(claim).unwrap(), &classes)
+        };
+        let expected = json!({"spec": {"storageClassName": "a"}});
+        assert!(matches!(step(json!({})), Step::UpdateClaim(patch) if patch == expected));
+        let declined = step(json!({"volume.beta.kubernetes.io/storage-class": ""}));
+        assert!(matches!(declined, Step::Wait(..)), "{declined:?}");
     }
 }
