@@ -8,6 +8,7 @@ mod api;
 mod cluster;
 mod dns;
 mod envelope;
+mod flood;
 mod kubernetes;
 mod kv;
 mod objects;
@@ -53,6 +54,8 @@ enum Command {
     All,
     /// Comparison of the API with a stock kube-apiserver on etcd
     Api(kubernetes::Options),
+    /// Flow control: one user's latency, alone and while another floods the API
+    Flood(flood::Options),
     /// Hollow nodes with many pods: time, memory, and the latency of writes and lists under churn
     Envelope(envelope::Options),
     /// Rows of the store's benchmark against any running etcd v3 endpoint
@@ -102,6 +105,7 @@ async fn run(binary: &Path, command: Command) -> anyhow::Result<()> {
         }
         Command::Api(options) => kubernetes::run(&existing(binary)?, &options).await,
         Command::Envelope(options) => envelope::run(&existing(binary)?, &options).await,
+        Command::Flood(options) => flood::run(&existing(binary)?, &options).await,
         Command::Store(options) => kv::run(&options).await,
         Command::Compare(options) => kv::compare(binary, &options).await,
         Command::Failover(options) => kv::failover(&existing(binary)?, &options).await,
