@@ -10,7 +10,7 @@ use super::driver_config;
 use crate::resource::checks;
 use crate::resource::pod_spec::validate_node_terms;
 use objects::fields::{at, at_mut, has, items, text};
-use objects::validation::{FieldError, names, validate_conditions, values};
+use objects::validation::{FieldError, ip, names, validate_conditions, values};
 
 const MAX_CONSUMERS: usize = 256;
 
@@ -119,9 +119,17 @@ fn validate_network(data: &Value, path: &str) -> Vec<FieldError> {
     for (address, path) in values::each(data, "ips", path) {
         let address = text(address, "");
         errors.extend(checks::unique(&mut seen, &path, address));
-        errors.extend(values::form(path, address, objects::validation::ip::interface_address));
+        errors.extend(values::form(path, address, canonical_interface_address));
     }
     errors
+}
+
+fn canonical_interface_address(text: &str) -> Vec<String> {
+    let faults = ip::interface_address(text);
+    match text.split_once('/') {
+        Some((address, _)) if faults.is_empty() => ip::canonical_address(address),
+        _ => faults,
+    }
 }
 
 fn share_id(id: &str) -> Vec<String> {
