@@ -219,9 +219,14 @@ impl Embedded {
         }
     }
 
-    /// Waits for a leader.
+    /// Waits for a leader, unless this member has failed and will never learn of one.
     pub(crate) async fn wait_for_leader(&self) -> Result<Leadership, Error> {
         let mut leadership = self.leadership.subscribe();
+        let is_leaderless = leadership.borrow().leader.is_none();
+        if is_leaderless && let Some(failure) = &*self.failed.borrow() {
+            self.check_running()?;
+            return Err(Error::Fatal { reason: failure.to_string() });
+        }
         let led = leadership.wait_for(|now| now.leader.is_some());
         tokio::select! {
             led = led => led.map(|led| *led).map_err(|_| Error::Stopped),
