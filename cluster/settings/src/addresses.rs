@@ -83,7 +83,9 @@ mod tests {
     #[test]
     fn every_port_of_a_cluster_is_declared_as_an_address() {
         let command = Role::Server.command();
-        for key in command.get_arguments().map(Key::from_flag) {
+        // k3s's flags are hidden, and become our own before they are recorded.
+        let shown = command.get_arguments().filter(|flag| !flag.is_hide_set());
+        for key in shown.map(Key::from_flag) {
             assert!(!key.name().ends_with("-port") || key.address().is_some(), "--{key}");
         }
     }
