@@ -46,7 +46,7 @@ pub fn advice(original: &Original) -> String {
     flags.extend(take(&mut values, &Values::default()).words());
     format!(
         "this copy leaves port {} and the other ports to {}, whose clients and agents do not reach the copy; to take \
-         that cluster's place, start the copy with {}",
+         that cluster's place, start the copy with {} in addition to its other flags",
         original.port,
         original.path.display(),
         CommandLine(flags)
