@@ -32,5 +32,6 @@ pub(crate) use holder::Holder;
 pub use holder::charge_to;
 pub(crate) use ledger::STREAM_WINDOW;
 pub use ledger::{CONNECTION_WINDOW, Ledger, MAX_STREAMS, Usage};
+pub(crate) use policy::network;
 pub use relay::relay;
 pub(crate) use socket::{Gauge, GaugedSocket, Side};

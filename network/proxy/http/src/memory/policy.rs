@@ -111,7 +111,7 @@ pub(super) fn victims(candidates: &[Candidate], situation: &Situation) -> Vec<us
 }
 
 /// One client of IPv6 has a whole /64.
-fn network(client: IpAddr) -> IpAddr {
+pub(crate) fn network(client: IpAddr) -> IpAddr {
     match client {
         IpAddr::V4(_) => client,
         IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),
