@@ -14,8 +14,8 @@ use std::net::IpAddr;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ impl Spool {
             max_total_bytes: MAX_TOTAL_BYTES,
             total: Arc::default(),
             in_memory: Arc::default(),
-by_client: Mutex::default(),
+            by_client: Mutex::default(),
             log_limit: LogLimit::default(),
         }
     }
@@ -78,7 +78,7 @@ by_client: Mutex::default(),
     /// Replaces `upload` with a complete copy, and puts its length into `headers`. A file takes a descriptor of `room`.
     pub fn buffer<'a>(
         &'a self,
-client: IpAddr,
+        client: IpAddr,
         upload: &'a mut Upload,
         headers: &'a mut HeaderMap,
         room: &'a Room,
@@ -91,65 +91,70 @@ client: IpAddr,
         })
     }
 
-    async fn receive(&self, client: IpAddr, upload: &mut Upload, room: &Room) -> Result<Spooled, Refusal> {
+    async fn receive(
+        &self,
+        client: IpAddr,
+        upload: &mut Upload,
+        room: &Room,
+    ) -> Result<Spooled, Refusal> {
         let mut spooled = Spooled {
             start: Vec::new(),
             memory: Share::new(&self.in_memory),
             rest: None,
             size: Share::new(&self.total),
-of_client: Share::new(&self.client_sum(client)),
-sent: 0,
+            of_client: Share::new(&self.client_sum(client)),
+            sent: 0,
             reading: None,
         };
-let max_body_bytes = self.max_total_bytes / 2;
-loop {
-if spooled.size.bytes.saturating_add(upload.size_hint().lower()) > max_body_bytes {
+        let max_body_bytes = self.max_total_bytes / 2;
+        loop {
+            if spooled.size.bytes.saturating_add(upload.size_hint().lower()) > max_body_bytes {
                 return Err(OVERSIZED);
             }
             let Some(data) = next_piece(upload).await? else { return Ok(spooled) };
             let stays_in_memory = spooled.rest.is_none()
                 && spooled.start.len() + data.len() <= MAX_SMALL_BYTES
                 && spooled.memory.grow(data.len(), MAX_MEMORY_BYTES);
-let total = spooled.size.add(data.len());
-let of_client = spooled.of_client.add(data.len());
-// A form passes however much the large uploads hold.
+            let total = spooled.size.add(data.len());
+            let of_client = spooled.of_client.add(data.len());
+            // A form passes however much the large uploads hold.
             if stays_in_memory {
                 spooled.start.extend_from_slice(&data);
                 continue;
             }
-if spooled.size.bytes > max_body_bytes {
-return Err(OVERSIZED);
-}
-let rest = match spooled.rest.take() {
+            if spooled.size.bytes > max_body_bytes {
+                return Err(OVERSIZED);
+            }
+            let rest = match spooled.rest.take() {
                 Some(rest) => rest,
                 None => self.create(room).await?,
             };
             spooled.rest = Some(rest.clone());
-let max_total_bytes = self.max_total_bytes;
-let written = blocking(move || {
-let fits = of_client <= room_left(max_total_bytes, total, free_bytes(&rest.file)?);
-if fits {
-(&rest.file).write_all(&data)?;
-}
-Ok(fits)
-});
-if !written.await.map_err(|error| self.failed(&error))? {
-return Err(SHARE_USED);
-}
-}
-}
+            let max_total_bytes = self.max_total_bytes;
+            let written = blocking(move || {
+                let fits = of_client <= room_left(max_total_bytes, total, free_bytes(&rest.file)?);
+                if fits {
+                    (&rest.file).write_all(&data)?;
+                }
+                Ok(fits)
+            });
+            if !written.await.map_err(|error| self.failed(&error))? {
+                return Err(SHARE_USED);
+            }
+        }
+    }
 
-fn client_sum(&self, client: IpAddr) -> Arc<AtomicU64> {
-let mut by_client = self.by_client.lock().unwrap_or_else(PoisonError::into_inner);
-// Former clients are forgotten before the map would grow.
-if by_client.len() == by_client.capacity() {
-by_client.retain(|_, sum| sum.strong_count() > 0);
-}
-let known = by_client.entry(network(client.to_canonical())).or_default();
-let sum = known.upgrade().unwrap_or_default();
-*known = Arc::downgrade(&sum);
-sum
-}
+    fn client_sum(&self, client: IpAddr) -> Arc<AtomicU64> {
+        let mut by_client = self.by_client.lock().unwrap_or_else(PoisonError::into_inner);
+        // Former clients are forgotten before the map would grow.
+        if by_client.len() == by_client.capacity() {
+            by_client.retain(|_, sum| sum.strong_count() > 0);
+        }
+        let known = by_client.entry(network(client.to_canonical())).or_default();
+        let sum = known.upgrade().unwrap_or_default();
+        *known = Arc::downgrade(&sum);
+        sum
+    }
 
     async fn create(&self, room: &Room) -> Result<Arc<SpoolFile>, Refusal> {
         let slot = room.try_take().ok_or(NO_ROOM)?;
@@ -179,13 +184,13 @@ async fn next_piece(upload: &mut Upload) -> Result<Option<Bytes>, Refusal> {
 /// The bytes by which the `total` of all uploads may grow. The store shares the disk, so as much as that total has
 /// to stay free.
 fn room_left(max_total: u64, total: u64, free_on_disk: u64) -> u64 {
-max_total.saturating_sub(total).min(free_on_disk.saturating_sub(total) / 2)
+    max_total.saturating_sub(total).min(free_on_disk.saturating_sub(total) / 2)
 }
 
 /// A file system that reports no size counts as unlimited.
 fn free_bytes(file: &File) -> io::Result<u64> {
-let disk = rustix::fs::fstatvfs(file)?;
-Ok(if disk.f_blocks == 0 { u64::MAX } else { disk.f_bavail.saturating_mul(disk.f_frsize) })
+    let disk = rustix::fs::fstatvfs(file)?;
+    Ok(if disk.f_blocks == 0 { u64::MAX } else { disk.f_bavail.saturating_mul(disk.f_frsize) })
 }
 
 async fn blocking<T: Send + 'static>(
@@ -205,14 +210,14 @@ impl Share {
         Self { sum: sum.clone(), bytes: 0 }
     }
 
-/// Returns the new sum.
-fn add(&mut self, bytes: usize) -> u64 {
-let bytes = bytes as u64;
-self.bytes += bytes;
-self.sum.fetch_add(bytes, Ordering::Relaxed) + bytes
-}
+    /// Returns the new sum.
+    fn add(&mut self, bytes: usize) -> u64 {
+        let bytes = bytes as u64;
+        self.bytes += bytes;
+        self.sum.fetch_add(bytes, Ordering::Relaxed) + bytes
+    }
 
-/// False, without a change, if the sum would exceed `limit`.
+    /// False, without a change, if the sum would exceed `limit`.
     fn grow(&mut self, bytes: usize, limit: u64) -> bool {
         let bytes = bytes as u64;
         if self.sum.fetch_add(bytes, Ordering::Relaxed) + bytes > limit {
@@ -242,8 +247,8 @@ struct Spooled {
     memory: Share,
     rest: Option<Arc<SpoolFile>>,
     size: Share,
-/// The same size, as a part of what its client holds.
-of_client: Share,
+    /// The same size, as a part of what its client holds.
+    of_client: Share,
     sent: u64,
     reading: Option<BoxFuture<'static, io::Result<Vec<u8>>>>,
 }
@@ -296,9 +301,9 @@ mod tests {
 
     use super::*;
 
-const CLIENT: &str = "2001:db8::1";
+    const CLIENT: &str = "2001:db8::1";
 
-fn content(size: usize) -> Vec<u8> {
+    fn content(size: usize) -> Vec<u8> {
         (0..size).map(|index| (index % 251) as u8).collect()
     }
 
@@ -309,7 +314,7 @@ fn content(size: usize) -> Vec<u8> {
         let mut headers = HeaderMap::new();
         let mut upload = Upload::new(Some(body), &headers);
         let room = Room::new(Purpose::Services, 1, 8);
-spool.buffer(client.parse().unwrap(), &mut upload, &mut headers, &room).await?;
+        spool.buffer(client.parse().unwrap(), &mut upload, &mut headers, &room).await?;
         assert_eq!(headers[CONTENT_LENGTH], size.to_string());
         Ok(upload)
     }
@@ -328,40 +333,40 @@ spool.buffer(client.parse().unwrap(), &mut upload, &mut headers, &room).await?;
     #[tokio::test]
     async fn bodies_share_one_bound_and_give_their_room_back() {
         let directory = tempfile::tempdir().unwrap();
-let spool = Spool { max_total_bytes: 200_000, ..Spool::new(directory.path().to_owned()) };
-assert_eq!(buffered(&spool, CLIENT, 100_001).await.err(), Some(OVERSIZED));
-let half = buffered(&spool, CLIENT, 100_000).await.unwrap();
-for same_client in [CLIENT, "2001:db8::2"] {
-assert_eq!(buffered(&spool, same_client, 20_000).await.err(), Some(SHARE_USED));
-}
-assert_eq!(buffered(&spool, "192.0.2.1", 50_001).await.err(), Some(SHARE_USED));
-let quarter = buffered(&spool, "192.0.2.1", 50_000).await.unwrap();
-let eighth = buffered(&spool, "192.0.2.2", 25_000).await.unwrap();
-let form = buffered(&spool, CLIENT, 100).await.unwrap();
-for upload in [half, quarter, eighth, form] {
-upload.collect().await.unwrap();
-}
-buffered(&spool, CLIENT, 100_000).await.unwrap().collect().await.unwrap();
-directory.close().unwrap();
-assert_eq!(buffered(&spool, CLIENT, 60_000).await.err(), Some(FULL));
-assert!(buffered(&spool, CLIENT, 100).await.is_ok(), "a small body needs no disk");
-}
+        let spool = Spool { max_total_bytes: 200_000, ..Spool::new(directory.path().to_owned()) };
+        assert_eq!(buffered(&spool, CLIENT, 100_001).await.err(), Some(OVERSIZED));
+        let half = buffered(&spool, CLIENT, 100_000).await.unwrap();
+        for same_client in [CLIENT, "2001:db8::2"] {
+            assert_eq!(buffered(&spool, same_client, 20_000).await.err(), Some(SHARE_USED));
+        }
+        assert_eq!(buffered(&spool, "192.0.2.1", 50_001).await.err(), Some(SHARE_USED));
+        let quarter = buffered(&spool, "192.0.2.1", 50_000).await.unwrap();
+        let eighth = buffered(&spool, "192.0.2.2", 25_000).await.unwrap();
+        let form = buffered(&spool, CLIENT, 100).await.unwrap();
+        for upload in [half, quarter, eighth, form] {
+            upload.collect().await.unwrap();
+        }
+        buffered(&spool, CLIENT, 100_000).await.unwrap().collect().await.unwrap();
+        directory.close().unwrap();
+        assert_eq!(buffered(&spool, CLIENT, 60_000).await.err(), Some(FULL));
+        assert!(buffered(&spool, CLIENT, 100).await.is_ok(), "a small body needs no disk");
+    }
 
-#[test]
-fn a_small_disk_lowers_the_room() {
-for (total, free_on_disk, left) in [(10, 1000, 90), (0, 80, 40), (20, 60, 20), (20, 5, 0)] {
-assert_eq!(room_left(100, total, free_on_disk), left, "{total} {free_on_disk}");
-}
-}
+    #[test]
+    fn a_small_disk_lowers_the_room() {
+        for (total, free_on_disk, left) in [(10, 1000, 90), (0, 80, 40), (20, 60, 20), (20, 5, 0)] {
+            assert_eq!(room_left(100, total, free_on_disk), left, "{total} {free_on_disk}");
+        }
+    }
 
-#[test]
-fn only_clients_with_a_body_are_remembered() {
-let spool = Spool::new(PathBuf::new());
-let held = spool.client_sum(CLIENT.parse().unwrap());
-for host in 0..=u8::MAX {
-spool.client_sum([192, 0, 2, host].into());
-}
-assert!(spool.by_client.lock().unwrap().len() < 16);
-assert!(Arc::ptr_eq(&held, &spool.client_sum(CLIENT.parse().unwrap())));
-}
+    #[test]
+    fn only_clients_with_a_body_are_remembered() {
+        let spool = Spool::new(PathBuf::new());
+        let held = spool.client_sum(CLIENT.parse().unwrap());
+        for host in 0..=u8::MAX {
+            spool.client_sum([192, 0, 2, host].into());
+        }
+        assert!(spool.by_client.lock().unwrap().len() < 16);
+        assert!(Arc::ptr_eq(&held, &spool.client_sum(CLIENT.parse().unwrap())));
+    }
 }

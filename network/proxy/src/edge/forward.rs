@@ -243,7 +243,9 @@ impl Forwarder {
         if !order.way.scheme.is_http2() && !call.upload.is_end_stream() {
             if order.buffers.unwrap_or(self.intake.buffers_uploads) {
                 let client = call.visitor.address;
-self.spool.buffer(client, &mut call.upload, &mut call.head.headers, &self.room).await?;
+                self.spool
+                    .buffer(client, &mut call.upload, &mut call.head.headers, &self.room)
+                    .await?;
             } else if !call.head.headers.contains_key(CONTENT_LENGTH) {
                 // hyper would drop such a body from a GET.
                 call.head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));

@@ -24,7 +24,7 @@ use super::annotations::{NGINX, is_off, words};
 use super::auth_url::{AuthUrl, Server, sign_in_url};
 use super::edits::{Action, Changes, Edit, MAX_HEADERS, editable_name, pick};
 use super::links::Linker;
-use super::login_owner::may_approve;
+use super::login_owner::Approvers;
 use super::rewrite::Step;
 use super::settings::boolean;
 use super::snippet::Snippet;
@@ -52,7 +52,7 @@ const NO_RULE: Refusal = (
 );
 const FOREIGN_RULE: Refusal = (
     StatusCode::INTERNAL_SERVER_ERROR,
-    "auth-url leads to another namespace's Ingress on a shared host; name its Service instead, as NAME.NAMESPACE.svc\n",
+    "auth-url leads to another namespace's Ingress on a shared host; name that namespace in the annotation coracle.io/login-namespaces\n",
 );
 const NO_AUTHORITIES: Refusal = (
     StatusCode::INTERNAL_SERVER_ERROR,
@@ -69,6 +69,7 @@ static DESCRIPTION: LazyLock<Snippet> = LazyLock::new(|| {
 #[derive(PartialEq)]
 pub struct AuthService {
     url: AuthUrl,
+    approvers: Approvers,
     /// `None` if only the table can have the server.
     backend: Option<Arc<Backend>>,
     /// Verifies a server outside the cluster.
@@ -132,6 +133,7 @@ impl AuthService {
             // A failure shows as `NO_AUTHORITIES`, unless the URL turns out to lead to this node.
             tls: trust.and_then(|trust| linker.keys.client(Some(&trust), None).ok()),
             url,
+            approvers: Approvers::from_ingress(annotations.0),
             backend,
             method: annotations.require("auth-method", method)?.unwrap_or(Method::GET),
             headers: request_headers(linker)?,
@@ -192,13 +194,13 @@ impl AuthService {
     async fn route(&self, forwarder: &Forwarder, scope: Scope<'_>) -> Result<Route, Refusal> {
         let target = self.url.target.expand(scope).ok_or(TOO_LONG)?;
         let Some(backend) = &self.backend else {
-            return route_in_table(forwarder, scope, &self.url.server, &target);
+            return route_in_table(forwarder, scope, self, &target);
         };
         let mut way = backend.way(if self.url.has_tls { Scheme::Https } else { Scheme::Http });
         if let Some(external) = &backend.external {
             // DNS decides, and not the table, in which anybody could claim the name of a server outside.
             if external.addresses().await == Err(Unusable::Forbidden) {
-                return route_in_table(forwarder, scope, &self.url.server, &target);
+                return route_in_table(forwarder, scope, self, &target);
             }
             if self.url.has_tls {
                 way.tls = Some(self.tls.clone().ok_or(NO_AUTHORITIES)?);
@@ -213,9 +215,10 @@ impl AuthService {
 fn route_in_table(
     forwarder: &Forwarder,
     scope: Scope<'_>,
-    server: &Server,
+    service: &AuthService,
     target: &str,
 ) -> Result<Route, Refusal> {
+    let server = &service.url.server;
     let host: &str = match server {
         Server::Requested => &scope.call.asked.host.name,
         Server::Named { host, .. } => host,
@@ -233,9 +236,9 @@ fn route_in_table(
         table.ingresses.as_ref().map(|all| &all.routes).filter(|all| all.claims(host, &asked.path));
     let rule = routes.and_then(|all| all.find(host, &asked.path).ok()).ok_or(NO_RULE)?;
     let guarded = &scope.rule.ingress.namespace;
-    if !routes
-        .is_some_and(|all| may_approve(&all.tenants, &rule.ingress.namespace, guarded, server))
-    {
+    if !routes.is_some_and(|all| {
+        service.approvers.allow(&all.tenants, &rule.ingress.namespace, guarded, server)
+    }) {
         return Err(FOREIGN_RULE);
     }
     let access = rule.settings.access.as_ref().ok_or(NO_RULE)?;

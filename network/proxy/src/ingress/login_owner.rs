@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use proxy_http::path::Path;
 
-use super::annotations::{Annotations, NGINX};
+use super::annotations::{Annotations, words};
 use super::auth_url::{AuthUrl, Server};
 use super::routes::{MAX_EVENTS, Routes, Warning};
 use super::tenants::Tenants;
@@ -13,14 +13,30 @@ use crate::edge::backend::Backend;
 use crate::https::local::is_local;
 use crate::objects::namespace;
 
-/// Any namespace can claim a path, or give the guarded host an alias, and would then approve every request. So
-/// another namespace than the guarded one needs a named host to itself.
-pub fn may_approve(tenants: &Tenants, approver: &str, guarded: &str, server: &Server) -> bool {
-    approver == guarded
-        || matches!(server, Server::Named { host, .. } if tenants.is_alone(approver, host))
+/// On a guarded Ingress, the further namespaces that it trusts with its logins.
+const LOGIN_NAMESPACES: &str = "coracle.io/login-namespaces";
+
+/// The namespaces that a guarded Ingress names in [`LOGIN_NAMESPACES`].
+#[derive(PartialEq)]
+pub struct Approvers(Vec<String>);
+
+impl Approvers {
+    pub fn from_ingress(ingress: &Ingress) -> Self {
+        let list = ingress.metadata.annotations.as_ref().and_then(|all| all.get(LOGIN_NAMESPACES));
+        let named = words(list.map_or("", String::as_str));
+        Self(named.map(str::to_owned).collect())
+    }
+
+    /// Any namespace can claim a path, or give the guarded host an alias, and would then approve every request. So
+    /// one that is neither guarded nor named needs a named host to itself.
+    pub fn allow(&self, tenants: &Tenants, approver: &str, guarded: &str, server: &Server) -> bool {
+        approver == guarded
+            || self.0.iter().any(|named| named == approver)
+            || matches!(server, Server::Named { host, .. } if tenants.is_alone(approver, host))
+    }
 }
 
-/// Tells the URL to use if the `auth-url` of an Ingress leads to a namespace that may not approve.
+/// Tells the annotation to set if the `auth-url` of an Ingress leads to a namespace that may not approve.
 pub fn warning(routes: &Routes<Arc<Backend>>, ingress: &Ingress) -> Option<Warning> {
     let url = Annotations(ingress).get("auth-url")?;
     let server = AuthUrl::parse(url).ok()?.server;
@@ -34,20 +50,19 @@ pub fn warning(routes: &Routes<Arc<Backend>>, ingress: &Ingress) -> Option<Warni
             Vec::from_iter((is_own || is_local(host)).then_some(host.as_str()))
         }
     };
+    let approvers = Approvers::from_ingress(ingress);
     let rule = hosts
         .into_iter()
         .filter(|host| routes.claims(host, &path))
         .filter_map(|host| routes.find(host, &path).ok())
         .find(|rule| {
-            !may_approve(&routes.tenants, &rule.ingress.namespace, namespace(ingress), &server)
+            !approvers.allow(&routes.tenants, &rule.ingress.namespace, namespace(ingress), &server)
         })?;
-    let service = rule.written.backend.service.as_ref()?;
-    let name = &service.name;
-    let port = service.port.number.map_or_else(|| "PORT".to_owned(), |port| port.to_string());
     let approver = &rule.ingress.namespace;
+    let named: String = approvers.0.iter().flat_map(|one| [one.as_str(), ","]).collect();
     let message = format!(
         "clients get 500, because auth-url leads to an Ingress of the namespace {approver}; if you trust it, \
-         set the annotation {NGINX}auth-url to http://{name}.{approver}.svc:{port}{target}"
+         set the annotation {LOGIN_NAMESPACES}={named}{approver}"
     );
     Some(("UnenforcedRestriction", message))
 }

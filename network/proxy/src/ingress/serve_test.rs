@@ -157,16 +157,28 @@ async fn another_namespace_approves_logins_only_on_a_host_of_its_own() {
 }
 
 #[tokio::test]
-async fn a_login_of_another_namespace_gets_an_event_with_a_url_that_works() {
-    let mut world = site("auth-url=https://$host/oauth2/auth?a=b").await;
-    add_tenant(&mut world, "", "h.test/oauth2").await;
-    let message = world.build().faults.remove(0).message;
-    let (_, url) = message.rsplit_once(' ').unwrap();
-    assert_eq!(url, "http://a.other.svc:80/oauth2/auth?a=b");
-    let mut world = site(&format!("{AUTH}|auth-url={url}")).await;
-    add_tenant(&mut world, "", "h.test/oauth2").await;
-    assert!(world.build().faults.is_empty());
-    check_world(&world, "GET /", "200|got-x-user: tenant").await;
+async fn a_login_of_another_namespace_gets_an_event_with_an_annotation_that_works() {
+    let by_host = "auth-url=https://$host/oauth2/auth?a=b";
+    for (annotations, advice) in [
+        (by_host.to_owned(), Some("login-namespaces=other")),
+        (format!("{by_host}|coracle.io/login-namespaces=others"), Some("=others,other")),
+        (format!("{by_host}|coracle.io/login-namespaces=other"), None),
+        (format!("{by_host}|coracle.io/login-namespaces=others,other"), None),
+        ("auth-url=http://a.other.svc/oauth2/auth".to_owned(), None),
+    ] {
+        let mut world = site(&format!("{AUTH}|{annotations}")).await;
+        // Only the guarded Ingress can give the trust.
+        add_tenant(&mut world, "coracle.io/login-namespaces=ns,other", "h.test/oauth2").await;
+        let faults = world.build().faults;
+        if let Some(advice) = advice {
+            assert!(faults[0].message.ends_with(advice), "{}", faults[0].message);
+            check_world(&world, "GET /", "500").await;
+        } else {
+            assert!(faults.is_empty(), "{annotations}");
+            check_world(&world, "GET /", "200|got-x-user: tenant").await;
+            check_world(&world, "GET /|tenant: 401", "401").await;
+        }
+    }
 }
 
 #[tokio::test]
