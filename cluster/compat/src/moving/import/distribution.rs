@@ -55,7 +55,7 @@ pub trait Distribution {
     /// containerd's directory.
     fn images(&self) -> PathBuf;
 
-    /// The systemd units that would start it again, its own first, and the commands that stop all of it.
+    /// The services that would start it again, its own first, and the commands that stop all of it.
     fn stopping(&self) -> (Vec<String>, String);
 
     /// The variables of its service that Coracle reads too.

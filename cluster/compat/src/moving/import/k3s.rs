@@ -127,9 +127,11 @@ fn leave_out(keys: &mut k3s::Keys, without: &[String]) {
 /// It comes with the names of all that run k3s: a `k3s-backup` of the user is not among them.
 fn service(root: &Root) -> anyhow::Result<(Vec<String>, Service)> {
     let others = local::files::names(&root.at(UNIT_DIRECTORIES[0]))?;
+    let scripts = local::files::names(&root.at("/etc/init.d"))?;
     let others = others
         .iter()
         .filter_map(|name| name.strip_suffix(".service"))
+        .chain(scripts.iter().map(String::as_str).filter(|name| !name.contains('.') && !others.contains(&format!("{name}.service"))))
         .filter(|name| name.starts_with("k3s-"));
     let mut units = Vec::new();
     let mut first = None;
@@ -300,9 +302,9 @@ impl Distribution for K3s {
     }
 
     fn stopping(&self) -> (Vec<String>, String) {
-        let Former { unit, is_openrc, .. } = Former::new(self.name(), &self.units, &self.root);
+        let Former { is_openrc, .. } = Former::new(self.name(), &self.units, &self.root);
         let stop = if is_openrc {
-            format!("rc-service {unit} stop; rc-update del {unit} default")
+            super::runlevels::stop_commands(&self.root, &self.units)
         } else {
             format!("systemctl disable --now {}", self.units.join(" "))
         };
@@ -381,6 +383,13 @@ mod tests {
         std::fs::write(units.join("k3s-backup.service"), "ExecStart=k3s etcd-snapshot save")?;
         std::fs::write(units.join("k3s-node.service"), "ExecStart=k3s agent")?;
         assert_eq!(service(&root)?.0, ["k3s-node"]);
+
+        std::fs::remove_dir_all(&units)?;
+        std::fs::create_dir_all(root.at("/etc/init.d"))?;
+        let script = "#!/sbin/openrc-run\ncommand=\"/usr/local/bin/k3s\"\ncommand_args=\"agent >>/var/log/k3s.log 2>&1\"\n";
+        std::fs::write(root.at("/etc/init.d/k3s-edge"), script)?;
+        let Former { unit, is_openrc, .. } = former(&root)?;
+        assert_eq!((unit.as_str(), is_openrc), ("k3s-edge", true));
         Ok(())
     }
 }

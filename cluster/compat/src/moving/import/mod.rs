@@ -15,6 +15,7 @@ mod local_path;
 mod losses;
 mod obstacles;
 mod openrc;
+mod runlevels;
 mod plan;
 mod scheduled_jobs;
 mod service;

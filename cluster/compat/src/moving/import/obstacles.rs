@@ -8,6 +8,7 @@ use local::systemd::{self, Manager};
 
 use super::Arguments;
 use super::distribution::{Distribution, Root};
+use super::runlevels::runlevels;
 use super::stores::Place;
 
 const PROGRAMS: [&str; 5] = ["k3s", "k3s-agent", "k3s-server", "kube-apiserver", "kubelet"];
@@ -25,9 +26,10 @@ pub fn find(source: &dyn Distribution, arguments: &Arguments, root: &Root) -> Ve
     let reads_member = arguments.snapshot.is_none()
         && !arguments.etcd.is_external()
         && matches!(source.store(), Ok(Place::Member(_)));
-    let is_live = root.0 == Path::new("/") && systemd::is_running();
+    let is_this_host = root.0 == Path::new("/");
+    let is_live = is_this_host && systemd::is_running();
     let is_enabled = |unit: &str| {
-        is_live
+        is_this_host && !runlevels(root, unit).is_empty() || is_live
             && Manager::System
                 .call(&["is-enabled", unit])
                 .is_ok_and(|state| state.trim() == "enabled")
