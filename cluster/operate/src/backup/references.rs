@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use base::order::Order;
+use container_runtime::image::ContainerdConfig;
 use serde_json::Value;
 use settings::{Key, key};
 
@@ -10,8 +11,6 @@ const KUBECONFIG: &[&str] =
     &["certificate-authority", "client-certificate", "client-key", "tokenFile"];
 /// containerd's list of directories with a `hosts.toml` for each registry.
 const HOSTS_PATH: &str = "config_path";
-/// Pulls pass over this directory in that list, and would not know a copy of it.
-const K3S_HOSTS: &str = "agent/etc/containerd/certs.d";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
@@ -75,7 +74,9 @@ impl Dialect {
     /// The text in which each path is the one that `place` returns for its field and its value.
     pub fn rewrite(self, text: &str, place: &mut Place<'_>) -> anyhow::Result<String> {
         if self == Self::Containerd {
-            return text.split_inclusive('\n').map(|line| rewrite_line(line, place)).collect();
+            let literal = ContainerdConfig::literal_text(text);
+let lines = text.split_inclusive('\n').zip(literal.lines().chain(std::iter::repeat("")));
+return lines.map(|(line, literal)| rewrite_line(line, literal, place)).collect();
         }
         let Some(mut document) = self.parse(text) else { anyhow::bail!("its syntax is wrong") };
         let (mut moves, mut edited) = (Vec::<(String, String)>::new(), text.to_owned());
@@ -115,16 +116,15 @@ impl Dialect {
     }
 }
 
-/// Rewrites a line of containerd's configuration. No parser reads a template whole, and its computed lines are not used.
-fn rewrite_line(line: &str, place: &mut Place<'_>) -> anyhow::Result<String> {
+/// Rewrites a line of containerd's configuration. `literal` is the part of it that pulls read.
+fn rewrite_line(line: &str, literal: &str, place: &mut Place<'_>) -> anyhow::Result<String> {
     let mut edited = line.to_owned();
-    let parsed = toml::from_str::<Value>(line).ok().filter(|_| !line.contains("{{"));
-    let Some(mut setting) = parsed else { return Ok(edited) };
+    let Ok(mut setting) = toml::from_str::<Value>(literal) else { return Ok(edited) };
     if let Some(list) = setting[HOSTS_PATH].as_str() {
         let mut directories = Vec::new();
         for name in list.split(':') {
             let path = Path::new(name);
-            let is_used = path.is_dir() && !path.ends_with(K3S_HOSTS);
+            let is_used = ContainerdConfig::reads_hosts_in(path);
             directories.push(if is_used { place(HOSTS_PATH, path)? } else { name.to_owned() });
         }
         edited = replace_quoted(&edited, list, &directories.join(":"));
@@ -161,6 +161,11 @@ mod tests {
                 "{{ template \"base\" . }}\n  ca_file = \"/a\"\n# ca_file = 'b'\nkey_file = '{{ .A }}'",
             ),
             (Dialect::Containerd, "config_path = '.:gone'", r#"config_path = "/.:gone""#),
+            (
+                Dialect::Containerd,
+                "{{ if .A }}\nca_file = 'a'\n{{ end }}\nca_file = 'b' {{/* c */}}\n{{/* d */}}",
+                "{{ if .A }}\nca_file = 'a'\n{{ end }}\nca_file = \"/b\" {{/* c */}}\n{{/* d */}}",
+            ),
             (Dialect::Hosts, "client = [['a', \"b\"]]", r#"client = [["/a", "/b"]]"#),
             (
                 Dialect::Admission,

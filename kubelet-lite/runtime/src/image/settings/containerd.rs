@@ -49,7 +49,17 @@ impl ContainerdConfig {
         let registry = self.registry();
         let list = registry.get("config_path").and_then(Value::as_str).unwrap_or_default();
         let paths = list.split(':').map(PathBuf::from);
-        paths.filter(|path| path.is_dir() && !path.ends_with(K3S_HOSTS)).collect()
+        paths.filter(|path| Self::reads_hosts_in(path)).collect()
+    }
+
+    /// True if pulls use this entry of `config_path`.
+    pub fn reads_hosts_in(directory: &Path) -> bool {
+        directory.is_dir() && !directory.ends_with(K3S_HOSTS)
+    }
+
+    /// The part of a template that is read. Each line keeps its number, and is empty if an action decides it.
+    pub fn literal_text(template: &str) -> String {
+        literal_lines(&mark_actions(template)).0
     }
 }
 
