@@ -76,6 +76,38 @@ fn another_nodes_volume_is_saved_and_comes_back_unless_it_has_files() {
 }
 
 #[test]
+fn a_deleted_nodes_shared_volume_goes_to_a_node_that_finds_its_data() {
+    let shell = Shell::new().with_data_dir("data");
+    let up = Up::containers().on_all_addresses().arg("--local-path-class");
+    let cluster = up.start_in(&shell.home().join("data"));
+    let mut second = Joined::new(&cluster);
+    second.start();
+    let paths = json!({"sharedFileSystemPath": shell.home().join("nfs")});
+    let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"config.json": paths.to_string()},
+        "metadata": {"name": "local-path-config", "namespace": "kube-system"}});
+    cluster.kubectl_with(&["create", "-f-"], &config.to_string()).ok();
+    shows("local-path (default)", || kubectl(&cluster, "get storageclasses").ok());
+    start_pod(&cluster, "db", json!({"kubernetes.io/hostname": "second"}));
+    shell.ok("cd nfs/pvc-*; echo saved >rows");
+    kubectl(&cluster, "delete pod/db").ok();
+    second.kubelet = None;
+
+    // The directory of a node on another host is out of sight.
+    shell.ok("ln -sfn /gone nfs/.coracle-volumes/*/holder; mv nfs away");
+    kubectl(&cluster, "delete node second").ok();
+    shows("mount that disk", || kubectl(&cluster, "get events -A").ok());
+    shell.refuses("coracle backup file --volumes", "is not taken over");
+
+    shell.ok("test ! -e nfs && mv away nfs");
+    shows("TakenOver", || kubectl(&cluster, "get events -A").ok());
+    shell.ok("coracle backup file --volumes");
+    assert_eq!(shell.ok("tar xOf file --wildcards '*/rows'"), "saved");
+    kubectl(&cluster, "delete pvc/db").ok();
+    eventually("the end of the volume", || kubectl(&cluster, "get pv -oname").ok().is_empty());
+    shell.ok("test ! -e nfs/pvc-* && coracle undo pvc/db --yes && test -e nfs/pvc-*/rows");
+}
+
+#[test]
 fn a_restored_copy_waits_for_its_volume_unless_an_earlier_release_has_run_it() {
     let shell = Shell::new().with_data_dir("data");
     let mut original = start(&shell);

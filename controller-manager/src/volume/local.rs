@@ -182,7 +182,7 @@ fn volume(name: &str, node: &str, path: &Path, claim: &Claim, class: &StorageCla
     })
 }
 
-/// Opens a volume to all nodes. The first term goes on naming the node that makes, backs up and removes it.
+/// Opens a volume to all nodes. The holder makes, backs up and removes it.
 fn share(volume: &mut Value, holder: &str) {
     volume["metadata"]["annotations"][SHARED_BY] = holder.into();
     let terms = &mut volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
@@ -222,6 +222,7 @@ pub async fn run(context: Context, config: LocalVolumes) {
         orders::run(&context),
         unowned,
         returned,
+        super::takeover::run(&context),
         placer,
         resizer
     );
@@ -457,6 +458,12 @@ impl Remover {
             api.warning(volume, "VolumeFailedDelete", &message);
             Ok(Data::Stays)
         };
+        if super::takeover::is_pending(api, volume) {
+            return stays(
+                "its data stays until a node with the shared file system has taken it over"
+                    .to_owned(),
+            );
+        }
         // Always in the own directory and after the volume's name: the object could point anywhere.
         let path = local_volume::place(&self.0.directory, volume.name(), volume.path());
         // Only a kubelet knows which disks its node may use.

@@ -17,6 +17,7 @@ mod plan;
 mod release;
 mod returned;
 mod scripts;
+mod takeover;
 mod unowned;
 
 pub use binder::run as run_binder;

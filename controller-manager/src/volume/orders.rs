@@ -3,6 +3,7 @@
 use client::Delta;
 use client::light::{Claim, Node, Volume};
 use client::local_volume::{self, PREFIX, Step};
+use local_volumes::{OFFERED_AT, SHARED_BY};
 
 use crate::context::Context;
 use crate::error::Result;
@@ -57,7 +58,16 @@ impl Reconciler for Tidier {
                 if volume.as_deref().is_some_and(super::placement::is_awaited) {
                     return None;
                 }
-                let is_here = volume.map(|volume| volume.only_host() == Some(node.name()));
+                let is_here = volume.as_ref().map(|volume| volume.only_host() == Some(node.name()));
+                let has =
+                    |key: &str| volume.as_ref().is_some_and(|it| it.annotation(key).is_some());
+                if has(OFFERED_AT) && is_here == Some(true) {
+                    return None;
+                }
+                // A node that has answered an offer too late has nothing of its own to remove.
+                if has(SHARED_BY) && is_here == Some(false) {
+                    return Some((name, None));
+                }
                 let uid = name.strip_prefix(PREFIX);
                 let next = next(step, is_here, claims.iter().any(|one| Some(one.uid()) == uid));
                 (next != Some(step)).then_some((name, next))

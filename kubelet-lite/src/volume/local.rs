@@ -10,7 +10,7 @@ use client::light::Volume;
 use client::local_volume::{self, HOLDS_VOLUMES, Step, TARGET};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use local_volumes::{DeedLink, EPHEMERAL_CLAIM, Location, SHARED_BY, UNPLACED};
+use local_volumes::{DeedLink, EPHEMERAL_CLAIM, Location, OFFERED_AT, SHARED_BY, UNPLACED};
 use objects::local_volume::{BIN, Binned, PREFIX, PURGE};
 use serde_json::{Map, Value, json};
 
@@ -93,7 +93,7 @@ pub async fn find(
     let name = metadata.name.as_deref().unwrap_or_default();
     let volume = local_volumes::Volume::new(metadata, path);
     let holder = metadata.annotations.as_ref().and_then(|all| all.get(SHARED_BY));
-    if holder.is_some_and(|holder| *holder != shared.config.node_name) {
+    if is_offered(metadata) || holder.is_some_and(|holder| *holder != shared.config.node_name) {
         blocking(move || require_shared(&volume)).await.map_err(failed(Path::new(path)))?;
         return Ok(None);
     }
@@ -118,6 +118,10 @@ pub async fn find(
         }
         Location::Unmanaged => Ok(None),
     }
+}
+
+fn is_offered(volume: &ObjectMeta) -> bool {
+    volume.annotations.as_ref().is_some_and(|all| all.contains_key(OFFERED_AT))
 }
 
 async fn resolve(shared: &Shared, volume: local_volumes::Volume) -> io::Result<Location> {
@@ -294,6 +298,9 @@ async fn own_volume(shared: &Shared, name: &str) -> io::Result<Option<Volume>> {
 async fn place(shared: &Shared, name: &str) -> io::Result<Step> {
     let path = format!("/api/v1/persistentvolumes/{name}");
     let object = rest::get::<Volume>(&shared.client, &path).await.map_err(io::Error::other)?;
+    if is_offered(&object.metadata) {
+        return take_over(shared, &object).await;
+    }
     // Another's order must not replace lost data with an empty directory.
     if !object.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(UNPLACED)) {
         return Ok(Step::Created);
@@ -321,6 +328,20 @@ async fn place(shared: &Shared, name: &str) -> io::Result<Step> {
         shared.events.event_about(claim, Warning, "ProvisioningFailed", message);
     }
     placed.map(|()| Step::Created)
+}
+
+/// Makes this node the holder of a shared volume, if it finds the deed and the data. It never makes either.
+async fn take_over(shared: &Shared, object: &Volume) -> io::Result<Step> {
+    if object.only_host() != Some(&*shared.config.node_name) {
+        return Err(io::Error::other("the shared volume is offered to another node"));
+    }
+    match resolve(shared, Disks::new(&shared.config).volume(object)).await? {
+        Location::OnDisk { .. } | Location::Own(_) => Ok(Step::Created),
+        Location::Missing(missing) => Err(io::Error::other(format!("the shared volume {missing}"))),
+        Location::Borrowed { .. } | Location::Unmanaged => {
+            Err(io::Error::other("mount the volume's shared file system on this node"))
+        }
+    }
 }
 
 /// Many may annotate a Node, so data goes only if its PersistentVolume says so too.

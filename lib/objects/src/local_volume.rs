@@ -14,6 +14,9 @@ pub const OF_K3S: &str = "rancher.io/local-path";
 pub const HOLLOW: &str = "coracle.io/hollow";
 /// Annotation of a PersistentVolume with the name of its provisioner.
 pub const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+/// Annotation of a volume on a file system that all nodes mount: the node that holds its deed. It overrides the node in
+/// the volume's affinity, which cannot change.
+pub const SHARED_BY: &str = "coracle.io/shared-by";
 /// A volume and its directory are named by this and the UID of their claim.
 pub const PREFIX: &str = "pvc-";
 /// Annotation of a Node that keeps released volumes: its [`Bin`] in JSON.
@@ -43,5 +46,8 @@ pub fn host(volume: &Value) -> Option<&str> {
     const HOST: &str =
         "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
     let provisioner = entry(volume, "metadata.annotations", PROVISIONED_BY);
-    volume.pointer(HOST)?.as_str().filter(|_| matches!(provisioner, Some(PROVISIONER | OF_K3S)))
+    let holder = entry(volume, "metadata.annotations", SHARED_BY);
+    holder
+        .or_else(|| volume.pointer(HOST)?.as_str())
+        .filter(|_| matches!(provisioner, Some(PROVISIONER | OF_K3S)))
 }

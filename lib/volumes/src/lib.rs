@@ -16,6 +16,8 @@ mod location;
 mod origin;
 pub mod users;
 
+pub use objects::local_volume::SHARED_BY;
+
 pub use self::deed::{DEEDS, Deed, DeedLink, Provenance};
 pub use self::location::{Location, Missing, Volume, borrow, borrowed, has_inherited, locate};
 pub use self::origin::Origin;
@@ -29,8 +31,8 @@ pub const PATH_ON_DISK: &str = "coracle.io/path-on-disk";
 pub const UNPLACED: &str = "coracle.io/unplaced";
 /// Its value if the disk stands for the node's directory of volumes. That path comes from the Node, which many may annotate.
 pub const AMONG_VOLUMES: &str = "among-volumes";
+/// Annotation of a shared volume until its new holder has found the data: the Unix time at which that node was asked.
+pub const OFFERED_AT: &str = "coracle.io/offered-at";
 
 /// The name of the directory of volumes in a data directory.
 const DIRECTORY: &str = "volumes";
-/// Annotation of a volume on a file system that all nodes mount. It names the node that holds the deed.
-pub const SHARED_BY: &str = "coracle.io/shared-by";

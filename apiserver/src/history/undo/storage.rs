@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use objects::fields::{entry, items, text};
-use objects::local_volume::{self, BIN, HOLLOW, PROVISIONED_BY};
+use objects::local_volume::{self, BIN, HOLLOW, PROVISIONED_BY, SHARED_BY};
 use resources::Status;
 use serde_json::Value;
 
@@ -99,6 +99,9 @@ impl Relations<'_> {
             && let Some(host) = volume.pointer_mut(HOST)
         {
             *host = text(heir, "metadata.name").into();
+            if let Some(holder) = volume["metadata"]["annotations"].get_mut(SHARED_BY) {
+                *holder = text(heir, "metadata.name").into();
+            }
         }
         Ok(())
     }

@@ -75,8 +75,9 @@ impl Dialect {
     pub fn rewrite(self, text: &str, place: &mut Place<'_>) -> anyhow::Result<String> {
         if self == Self::Containerd {
             let literal = ContainerdConfig::literal_text(text);
-let lines = text.split_inclusive('\n').zip(literal.lines().chain(std::iter::repeat("")));
-return lines.map(|(line, literal)| rewrite_line(line, literal, place)).collect();
+            let lines =
+                text.split_inclusive('\n').zip(literal.lines().chain(std::iter::repeat("")));
+            return lines.map(|(line, literal)| rewrite_line(line, literal, place)).collect();
         }
         let Some(mut document) = self.parse(text) else { anyhow::bail!("its syntax is wrong") };
         let (mut moves, mut edited) = (Vec::<(String, String)>::new(), text.to_owned());

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use local::data_dir::volumes::{PATH_ON_DISK, SHARED_BY, UNPLACED, Volume};
+use local::data_dir::volumes::{OFFERED_AT, PATH_ON_DISK, SHARED_BY, UNPLACED, Volume};
 use local::files;
 use objects::fields::{at_mut, text};
 use objects::local_volume::{PREFIX, PROVISIONED_BY, PROVISIONER};
@@ -63,7 +63,7 @@ impl NewVolume<'_> {
         let path = disk.as_deref().unwrap_or(Path::new(self.parent)).join(&entry);
         let is_shared = disk.is_some() && volume["metadata"]["annotations"][SHARED_BY].is_string();
         retain_fields(volume, "metadata.annotations", &|key| {
-            ![PATH_ON_DISK, SHARED_BY, UNPLACED].contains(&key)
+            ![OFFERED_AT, PATH_ON_DISK, SHARED_BY, UNPLACED].contains(&key)
         });
         if disk.is_some() {
             volume["metadata"]["annotations"][PATH_ON_DISK] = entry.into();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use kubelet_lite::volume::transfer::{self, Archive, Content, Owner, VOLUME};
-use local::data_dir::volumes::{Deed, Location};
+use local::data_dir::volumes::{Deed, Location, OFFERED_AT};
 use local::data_dir::{self, VOLUMES};
 use local::files;
 use local::nodes::Roster;
@@ -114,10 +114,15 @@ impl Plan {
                     Some(reason) => Err(anyhow!("{reason}")),
                     None => self.streams().and_then(|streams| streams.check(&volume)),
                 };
+                let is_offered = object["metadata"]["annotations"][OFFERED_AT].is_string();
                 match content {
                     Ok(Content::Empty | Content::Files) => {
                         self.sources.insert(volume.directory.clone(), Source::Node(volume));
                     }
+                    Ok(Content::Missing) | Err(_) if is_offered => self.gaps.push(format!(
+                        "{volume} is not taken over from a deleted node yet; see `kubectl describe node {}`",
+                        volume.node
+                    )),
                     // It is on its way out.
                     Ok(Content::Missing) if !volume.is_bound => {}
                     Err(_) if !volume.is_bound && is_here => {}

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use local::data_dir::VOLUMES;
-use local::data_dir::volumes::Volume;
+use local::data_dir::volumes::{SHARED_BY, Volume};
 use local::kubernetes::text;
 use serde_json::Value;
 use store::{KeyRange, PutRequest, RangeRequest, Store};
@@ -60,9 +60,9 @@ pub async fn place_volumes(
 /// A volume of the local provisioner at its new place; `None` if it is there already.
 pub fn moved(volume: &Value, name: &str, place: Place<'_>) -> Option<Value> {
     let Place { data_dir, node, further_nodes, takes_over } = place;
-    let node =
-        further_nodes.iter().find(|name| *name == text(volume, NODE)).map_or(node, String::as_str);
-    let is_ours = takes_over || text(volume, NODE) == node;
+    let host = objects::local_volume::host(volume)?;
+    let node = further_nodes.iter().find(|name| *name == host).map_or(node, String::as_str);
+    let is_ours = takes_over || host == node;
     if !is_ours || text(volume, PROVISIONER) != "coracle.io/local-path" {
         return None;
     }
@@ -72,7 +72,10 @@ pub fn moved(volume: &Value, name: &str, place: Place<'_>) -> Option<Value> {
         let path = PATHS.into_iter().find(|at| Path::new(text(volume, at)).ends_with(name))?;
         *moved.pointer_mut(path)? = data_dir.join(VOLUMES).join(name).to_str()?.into();
     }
-    *moved.pointer_mut(NODE)? = node.into();
+    match moved["metadata"]["annotations"].get_mut(SHARED_BY) {
+        Some(holder) => *holder = node.into(),
+        None => *moved.pointer_mut(NODE)? = node.into(),
+    }
     (moved != *volume).then_some(moved)
 }
 

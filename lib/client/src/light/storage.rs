@@ -162,8 +162,13 @@ impl Volume {
         self.status.reason.as_deref() == Some(objects::local_volume::KEPT_BY_UNDO)
     }
 
-    /// The node of a local volume: the first value of its affinity.
+    /// The node of a local volume: the holder of a shared one, or else the first value of its affinity.
     pub fn only_host(&self) -> Option<&str> {
+        let annotations = self.metadata.annotations.as_ref();
+        if let Some(holder) = annotations.and_then(|all| all.get(objects::local_volume::SHARED_BY))
+        {
+            return Some(holder.as_str());
+        }
         let term = self.spec.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms.first();
         let values = term?.match_expressions.as_ref()?.first()?.values.as_ref();
         values?.first().map(String::as_str)

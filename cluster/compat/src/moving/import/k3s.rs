@@ -131,7 +131,12 @@ fn service(root: &Root) -> anyhow::Result<(Vec<String>, Service)> {
     let others = others
         .iter()
         .filter_map(|name| name.strip_suffix(".service"))
-        .chain(scripts.iter().map(String::as_str).filter(|name| !name.contains('.') && !others.contains(&format!("{name}.service"))))
+        .chain(
+            scripts
+                .iter()
+                .map(String::as_str)
+                .filter(|name| !name.contains('.') && !others.contains(&format!("{name}.service"))),
+        )
         .filter(|name| name.starts_with("k3s-"));
     let mut units = Vec::new();
     let mut first = None;

@@ -29,10 +29,11 @@ pub fn find(source: &dyn Distribution, arguments: &Arguments, root: &Root) -> Ve
     let is_this_host = root.0 == Path::new("/");
     let is_live = is_this_host && systemd::is_running();
     let is_enabled = |unit: &str| {
-        is_this_host && !runlevels(root, unit).is_empty() || is_live
-            && Manager::System
-                .call(&["is-enabled", unit])
-                .is_ok_and(|state| state.trim() == "enabled")
+        is_this_host && !runlevels(root, unit).is_empty()
+            || is_live
+                && Manager::System
+                    .call(&["is-enabled", unit])
+                    .is_ok_and(|state| state.trim() == "enabled")
     };
     let has_rules = |line: &&str| {
         let mut words = line.split(' ');
