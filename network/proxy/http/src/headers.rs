@@ -1,8 +1,6 @@
 //! The headers that a backend gets.
 
-use http::header::{
-    CONNECTION, CONTENT_LENGTH, COOKIE, EXPECT, HOST, TRAILER, TRANSFER_ENCODING, UPGRADE,
-};
+use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, HOST, TRAILER, TRANSFER_ENCODING, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::host::Host;
@@ -19,6 +17,14 @@ const ADDED_HEADERS: usize = 9;
 /// `Proxy-Authorization` passes, as in nginx: this proxy does not use it, and a login service behind it may.
 const HOP_BY_HOP: [&str; 6] =
     ["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"];
+const WITHHELD: [&str; 3] = [
+    // The proxy itself tells the client to continue.
+    "expect",
+    // Only announced trailers are sent on, and some backends merge them into the headers.
+    "trailer",
+    // CGI turns it into `HTTP_PROXY`, which sends the backend's own requests to the client's server.
+    "proxy",
+];
 /// Beginnings of the headers that backends believe because only a proxy should set them. Some frameworks
 /// route by `X-Original-URL` or `X-Rewrite-URL` in place of the path.
 const OF_PROXIES: [&str; 12] = [
@@ -39,13 +45,7 @@ const OF_PROXIES: [&str; 12] = [
 /// A client's claims about its own origin are replaced, not extended.
 pub fn rewrite(headers: &mut HeaderMap, host: &Host, visitor: &Visitor) {
     remove_hop_by_hop(headers);
-    // The proxy itself tells the client to continue.
-    headers.remove(EXPECT);
-    // Only announced trailers are sent on, and some backends merge them into the headers.
-    headers.remove(TRAILER);
-    // CGI turns it into `HTTP_PROXY`, which sends the backend's own requests to the client's server.
-    headers.remove(const { HeaderName::from_static("proxy") });
-    let claims: Vec<_> = headers.keys().filter(|name| is_of_proxies(name)).cloned().collect();
+    let claims: Vec<_> = headers.keys().filter(|name| is_withheld(name)).cloned().collect();
     for name in claims {
         headers.remove(name);
     }
@@ -55,7 +55,9 @@ pub fn rewrite(headers: &mut HeaderMap, host: &Host, visitor: &Visitor) {
         let joined = HeaderValue::from_bytes(&cookies.join(&b"; "[..]));
         headers.insert(COOKIE, joined.expect("its parts are values"));
     }
-    let host = host.header();
+    // Most clients spell the host as it is passed on, and their header needs no copy.
+    let sent = headers.get(HOST).filter(|sent| sent.as_bytes() == host.authority.as_bytes());
+    let host = sent.cloned().unwrap_or_else(|| host.header());
     let client = visitor.address_header();
     let scheme = HeaderValue::from_static(visitor.scheme);
     headers.reserve(ADDED_HEADERS);
@@ -83,8 +85,8 @@ pub fn allowed_upgrade(headers: &HeaderMap) -> Option<HeaderValue> {
     (!text.is_empty() && !carries_http).then(|| offer.clone())
 }
 
-fn is_of_proxies(name: &HeaderName) -> bool {
-    OF_PROXIES.iter().any(|start| begins_like(name, start))
+fn is_withheld(name: &HeaderName) -> bool {
+    WITHHELD.contains(&name.as_str()) || OF_PROXIES.iter().any(|start| begins_like(name, start))
 }
 
 /// CGI and its heirs do not tell `X_Real_IP` from `X-Real-IP`.
@@ -114,8 +116,10 @@ pub fn remove_hop_by_hop(headers: &mut HeaderMap) {
     // One look at each name costs less than a search for each of the list.
     let is_hop = |name: &&HeaderName| HOP_BY_HOP.contains(&name.as_str());
     while let Some(name) = headers.keys().find(is_hop).cloned() {
-        let lists =
-            Vec::from_iter(headers.get_all(&name).iter().filter(|_| name == CONNECTION).cloned());
+        // The usual `keep-alive` names a header that goes anyway.
+        let names_others =
+            |list: &&HeaderValue| name == CONNECTION && list.as_bytes() != b"keep-alive";
+        let lists: Vec<_> = headers.get_all(&name).iter().filter(names_others).cloned().collect();
         if name == TRANSFER_ENCODING {
             // The chunks have framed the body, so a length beside them may be wrong (RFC 9112, 6.3).
             headers.remove(CONTENT_LENGTH);

@@ -146,16 +146,15 @@ impl Upload {
     /// timeout. The whole upload may take any time.
     pub async fn stalled(&self, Timeouts { send, read, .. }: Timeouts) {
         self.state().moved = Instant::now();
+        let mut left = send.min(read);
         loop {
-            let left = {
-                let state = self.state();
-                let allowed = if state.is_complete() { read } else { send };
-                allowed.saturating_sub(state.moved.elapsed())
-            };
+            sleep(left.min(read)).await;
+            let state = self.state();
+            let allowed = if state.is_complete() { read } else { send };
+            left = allowed.saturating_sub(state.moved.elapsed());
             if left.is_zero() {
                 return;
             }
-            sleep(left.min(read)).await;
         }
     }
 }

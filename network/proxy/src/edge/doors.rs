@@ -127,7 +127,8 @@ pub async fn serve(
         tower::service_fn(move |request| {
             let forwarder = forwarder.clone();
             let visit = visit.clone();
-            paced(move || forwarder.answer(request, visit)).map(Ok)
+            // The future is large, and each adapter around it would copy it.
+            Box::pin(paced(move || forwarder.answer(request, visit))).map(Ok)
         })
     };
     http_server::serve_within(room, listener, security, limits(), service, stop).await;

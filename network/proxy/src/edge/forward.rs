@@ -205,12 +205,14 @@ impl Forwarder {
             record.set_scheme(visitor.scheme);
         }
         record.set_request_id(visitor.request_id.as_bytes());
-        // Before any rule, whose redirect or password would keep the authority out.
-        let challenge = self.table.borrow().challenges.response(&asked);
-        if let Some(response) = challenge {
-            return Ok(response.into_response());
-        }
-        let found = self.table.borrow().find(visit, &asked, &head)?;
+        let found = {
+            let table = self.table.borrow();
+            // Before any rule, whose redirect or password would keep the authority out.
+            if let Some(response) = table.challenges.response(&asked) {
+                return Ok(response.into_response());
+            }
+            table.find(visit, &asked, &head)?
+        };
         let call =
             &mut Call { asked, from, visitor, head, upload, record: record.clone(), upgrade: None };
         match found {
