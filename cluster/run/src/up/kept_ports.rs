@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use anyhow::Context;
 use local::choice::{LocalCluster, Places};
 use local::data_dir::{default_path, rootless_path, runtime_path};
 use local::files;
@@ -19,10 +20,21 @@ pub(super) struct KeptPorts {
 }
 
 impl KeptPorts {
-    /// Empty if the file is missing or damaged, which costs only the choice of another port.
+    /// Empty if the file is missing. A damaged one is a warning, since it costs only the choice of another port.
     pub(super) fn read(runtime_dir: &Path) -> Self {
-        let read = files::read_json::<Self>(&path(runtime_dir)).ok();
-        read.filter(|kept| files::is_same(&kept.directory, runtime_dir)).unwrap_or_default()
+        Self::load(runtime_dir).unwrap_or_else(|error| {
+            tracing::warn!("the Ingress may get other ports than at the last start: {error:#}");
+            Self::default()
+        })
+    }
+
+    fn load(runtime_dir: &Path) -> anyhow::Result<Self> {
+        let path = path(runtime_dir);
+        if !path.try_exists().with_context(files::cannot("read", &path))? {
+            return Ok(Self::default());
+        }
+        let kept: Self = files::read_json(&path)?;
+        Ok(if files::is_same(&kept.directory, runtime_dir) { kept } else { Self::default() })
     }
 
     pub(super) fn substitute(&self, usual: u16) -> Option<u16> {
@@ -52,10 +64,31 @@ pub(super) fn holder(port: u16, own_runtime_dir: &Path) -> Option<LocalCluster> 
         let runtime_dir = runtime_path(&cluster.data_dir);
         !files::is_same(&runtime_dir, own_runtime_dir)
             && cluster.is_running()
-            && KeptPorts::read(&runtime_dir).bound.values().any(|bound| *bound == port)
+            && KeptPorts::load(&runtime_dir)
+                .inspect_err(|error| {
+                    tracing::warn!("another cluster may have port {port}: {error:#}")
+                })
+                .is_ok_and(|kept| kept.bound.values().any(|bound| *bound == port))
     })
 }
 
 fn path(runtime_dir: &Path) -> PathBuf {
     runtime_dir.join("ingress-ports.json")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_damaged_record_is_named_and_replaced() {
+        let scratch = tempfile::tempdir().unwrap();
+        let directory = scratch.path();
+        assert!(KeptPorts::load(directory).is_ok(), "a missing record is no error");
+        std::fs::write(path(directory), "{").unwrap();
+        let error = KeptPorts::load(directory).map(drop).unwrap_err();
+        assert!(error.to_string().contains("ingress-ports.json"), "{error}");
+        KeptPorts::read(directory).update(directory, &[NodePort { usual: 80, bound: 8080 }]);
+        assert_eq!(KeptPorts::load(directory).unwrap().substitute(80), Some(8080));
+    }
 }
