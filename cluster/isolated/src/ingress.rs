@@ -11,6 +11,7 @@ use network::isolation::address;
 use network::node_netns;
 use proxy::Published;
 use proxy::edge::{HTTP, HTTPS};
+use proxy::load_balancer::SUBSTITUTE_OFFSETS;
 use run_process::supervisor::Stage;
 use settings::cluster::Settings;
 use settings::key;
@@ -29,8 +30,12 @@ impl Fleet {
         // The machine's address comes first, where scripts look for it. Pods use the last.
         let mut addresses: Vec<IpAddr> = Vec::new();
         if has_standby(options) {
-            relay(stage, HTTP, STANDBY_HTTP)?;
-            relay(stage, HTTPS, STANDBY_HTTPS)?;
+            // A URL with the machine's substitute for a port works in pods too.
+            let substitutes = SUBSTITUTE_OFFSETS.into_iter().filter(|_| !network.is_routed());
+            for offset in substitutes.chain([0]) {
+                relay(stage, HTTP + offset, STANDBY_HTTP)?;
+                relay(stage, HTTPS + offset, STANDBY_HTTPS)?;
+            }
             flags.extend([
                 format!("--{}", key!("ingress")),
                 format!("--{}", key!("ingress-standby")),
@@ -51,9 +56,10 @@ impl Fleet {
 }
 
 /// True for a cluster of kind that has chosen nothing else for its network.
-fn has_standby(options: &Settings) -> bool {
+pub(crate) fn has_standby(options: &Settings) -> bool {
     let services = &options.services;
     options.isolation.isolated_if_new
+        && !services.no_standby_ingress
         && !services.has_edge()
         && options.network.cni().is_none()
         && services.load_balancer_pool.is_none()
@@ -79,6 +85,7 @@ mod tests {
         for (line, expected) in [
             ("--isolated-if-new --publish=80:80", true),
             ("--isolated", false),
+            ("--isolated-if-new --no-standby-ingress", false),
             ("--isolated-if-new --ingress", false),
             ("--isolated-if-new --cni-conf-dir", false),
         ] {

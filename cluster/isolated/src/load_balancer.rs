@@ -1,4 +1,4 @@
-//! The part of the machine's process that gives LoadBalancer Services their addresses.
+//! The parts of the machine's process that give LoadBalancer Services and the standby Ingress their addresses.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -6,27 +6,34 @@ use std::time::Duration;
 use local::data_dir::Entry;
 use network::isolation;
 use proxy::Notices;
-use proxy::load_balancer::MachineBalancer;
+use proxy::load_balancer::{MachineBalancer, Standby};
 use run_process::supervisor::Stage;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::admission::Admission;
+use super::ingress::has_standby;
 use super::{Fleet, NodeNetwork};
 
 /// Period of the check whether the administrator's certificate or the authority has been renewed.
 const KUBECONFIG_PERIOD: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
+enum Work {
+    Balancer(MachineBalancer),
+    Standby(Standby),
+}
+
+#[derive(Clone)]
 struct Part {
-    balancer: MachineBalancer,
+    work: Work,
     data_dir: PathBuf,
     /// The source of events.
     node: String,
 }
 
 impl Fleet {
-    /// Starts the part unless a flag has chosen another load balancer, and returns a note if the machine does not reach
+    /// Starts the balancer unless a flag has chosen another load balancer, and returns a note if the machine does not reach
     /// that one. `listing` gets the ports for `coracle status`.
     pub fn start_load_balancer(
         &self,
@@ -36,17 +43,18 @@ impl Fleet {
     ) -> Option<String> {
         let services = &self.plan.options.services;
         let nodes = isolation::nodes();
+        let loopback = network.loopback();
+        let part =
+            |work| Part { work, data_dir: self.plan.data_dir.clone(), node: self.roster.name(1) };
+        let standby = Standby { is_on: has_standby(&self.plan.options), loopback };
+        stage.part("standby-ingress", part(Work::Standby(standby)), Part::run);
         let (flag, is_on_link) = match &services.load_balancer_pool {
             Some(pool) => ("--load-balancer-pool", pool.overlaps(nodes.into())),
             None if services.load_balancer_on_nodes => ("--load-balancer-on-nodes", true),
             None => {
                 let pool = isolation::load_balancer_pool();
-                let part = Part {
-                    balancer: MachineBalancer { pool, loopback: network.loopback(), listing },
-                    data_dir: self.plan.data_dir.clone(),
-                    node: self.roster.name(1),
-                };
-                stage.part("machine-balancer", part, Part::run);
+                let balancer = MachineBalancer { pool, loopback, listing };
+                stage.part("machine-balancer", part(Work::Balancer(balancer)), Part::run);
                 return None;
             }
         };
@@ -68,7 +76,11 @@ impl Part {
                 outdated.run_until_cancelled(await_change(&kubeconfig, &known)).await;
                 outdated.cancel();
             };
-            tokio::join!(self.balancer.clone().run(client, notices, outdated.clone()), renewal);
+            let working = match self.work.clone() {
+                Work::Balancer(balancer) => balancer.run(client, notices, outdated.clone()),
+                Work::Standby(standby) => standby.run(client, notices, outdated.clone()),
+            };
+            tokio::join!(working, renewal);
         }
         Ok(())
     }

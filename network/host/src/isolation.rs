@@ -26,6 +26,9 @@ pub const RESOLVERS: [Ipv4Addr; 3] = [
     Ipv4Addr::new(172, 30, 254, 55),
 ];
 
+/// The EndpointSlice of `kube-system` with the address of a standby Ingress, while that serves names below `localhost`.
+pub const STANDBY_SLICE: &str = "coracle-standby-ingress";
+
 /// Set for the processes of an isolated node: to [`ROOTLESS`] in a user namespace, or else to `root`.
 pub const VARIABLE: &str = "CORACLE_ISOLATED_NODE";
 pub const ROOTLESS: &str = "rootless";

@@ -74,6 +74,10 @@ pub struct ServiceOptions {
     #[setting(scope = Machine, file = One("addons.ingressHTTPSPort"), ignored_in_tests)]
     #[setting(address = Port)]
     pub ingress_https_port: Option<NonZeroU16>,
+    /// In a cluster of kind, do not serve Ingresses while no controller is installed
+    #[arg(long)]
+    #[setting(scope = Machine, ignored_in_tests)]
+    pub no_standby_ingress: bool,
     /// Leave Ingresses to any other controller; the machine gives this to an isolated node
     #[arg(long, hide = true)]
     #[setting(scope = Machine, ignored_in_tests)]

@@ -105,6 +105,10 @@ impl Resolved {
         let mut words =
             vec![format!("--{}", key!("isolated-if-new")), key!("node-prefix").flag(prefix)];
         words.extend_from_slice(&conventions.flags);
+        // Neither kind's command nor its file has a place for this flag.
+        if std::env::var_os("CORACLE_NO_STANDBY_INGRESS").is_some_and(|value| value == "1") {
+            words.push(format!("--{}", key!("no-standby-ingress")));
+        }
         let mut further = Values::read(&Role::Up.command(), &words, Path::new("/"))?;
         let mut record = self.record.clone();
         further.retain(|key| key == key!("node-taint") || !record.values.is_decided(key));

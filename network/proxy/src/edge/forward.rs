@@ -58,6 +58,8 @@ pub struct Forwarder {
     pub gate: Gate,
     pub origins: Option<Origins>,
     pub ports: Vec<NodePort>,
+    /// True if visitors may come through substitutes of `ports`.
+    pub is_standby: bool,
     pub transport: Transport,
     pub intake: Intake,
     pub spool: Spool,
@@ -158,6 +160,7 @@ impl Forwarder {
             gate,
             origins: None,
             ports,
+            is_standby: false,
             transport,
             intake: Intake::default(),
             spool: Spool::new(std::env::temp_dir()),

@@ -73,6 +73,7 @@ async fn run_controller(
         grants: inputs.grants.subscribe(),
         origins,
         observer,
+        is_standby: config.is_standby,
         intake: config.intake.clone(),
         spool: Spool::new(config.intake.spool_directory.clone()),
         ..Forwarder::new(table.subscribe(), gate, config.ports.clone())

@@ -26,6 +26,7 @@ use crate::edge::observe::Record;
 use crate::edge::table::Found;
 use crate::edge::visit::Visit;
 use crate::edge::{HTTPS, NodePort};
+use crate::load_balancer::https_port_beside;
 
 pub const CLOSED: Refusal = (
     StatusCode::FORBIDDEN,
@@ -99,7 +100,12 @@ pub async fn serve(
 
 /// The port on which the client reaches HTTPS.
 pub fn https_port(forwarder: &Forwarder, call: &Call) -> u16 {
-    call.visitor.https_port(NodePort::bound_for(&forwarder.ports, HTTPS))
+    let port = if forwarder.is_standby {
+        https_port_beside(call.visitor.port)
+    } else {
+        NodePort::bound_for(&forwarder.ports, HTTPS)
+    };
+    call.visitor.https_port(port)
 }
 
 async fn respond(

@@ -120,7 +120,7 @@ fn substitutes(target: Frontend, wanted: &[Frontend]) -> Vec<u16> {
     all.into_iter().filter(|number| !wanted.contains(&at_port(target, *number))).collect()
 }
 
-fn remark(port: u16, substitute: Option<SocketAddr>, error: &io::Error) -> String {
+pub fn remark(port: u16, substitute: Option<SocketAddr>, error: &io::Error) -> String {
     let cause = match error.kind() {
         ErrorKind::PermissionDenied => format!(
             "its own number needs root, or `sudo sysctl net.ipv4.ip_unprivileged_port_start={port}`"

@@ -56,21 +56,15 @@ impl MachineBalancer {
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let block = self.loopback;
-            let ingresses = async {
-                if let Some(block) = block {
-                    super::ingress_ports::serve(block, &client, &notices, &stop).await;
-                }
-            };
             let mut passes = Passes {
                 loopback: self.loopback.map(Loopback::new),
                 balancer: self,
-                client: client.clone(),
-                notices: notices.clone(),
+                client,
+                notices,
                 assigned: Assigned::new(),
                 reported: Reported::default(),
             };
-            tokio::join!(stop.run_until_cancelled(passes.follow()), ingresses);
+            stop.run_until_cancelled(passes.follow()).await;
             if let Some(loopback) = &mut passes.loopback {
                 loopback.keep_only(&[]).await;
             }

@@ -7,18 +7,21 @@
 mod allocator;
 mod announcer;
 mod election;
-mod ingress_ports;
 mod loopback;
 mod machine;
 mod on_nodes;
 mod pool;
 mod rivals;
+mod standby;
+mod standby_ports;
 mod wish;
 
 pub use allocator::{Reach, allocate, release_foreign};
 pub(crate) use allocator::{is_on_nodes, watch};
 pub use announcer::{Tenure, announce};
-pub(crate) use loopback::SUBSTITUTE_OFFSETS;
+pub use loopback::SUBSTITUTE_OFFSETS;
 pub use machine::MachineBalancer;
 pub use on_nodes::{INGRESS, Reserved, allocate_on_nodes, release_nodes};
 pub use pool::Pool;
+pub use standby::Standby;
+pub(crate) use standby_ports::https_port_beside;
