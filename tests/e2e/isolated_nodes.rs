@@ -465,6 +465,8 @@ fn check_standby_ingress(up: Up, program: Command, port: u16) {
     });
     assert!(answers(&cluster, "web", of_pods, "web"));
     command(program, &cluster, &["explain", &format!("http://{of_machine}:{port}/")]).ok();
+    let local_name = format!("app.localhost:{port}");
+    eventually("the page by a local name", || answers(&cluster, "web", &local_name, "web"));
 
     let class = json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",
@@ -489,4 +491,25 @@ fn kinds_ingresses_are_reached_without_root() {
         as_nobody(installed.binary()),
         8080,
     );
+}
+
+#[test]
+fn a_policy_admits_the_proxy_of_another_node_but_not_its_node_ports() {
+    let cluster = Up::containers().arg("--isolated-if-new").arg("--nodes=2").start();
+    start_pod(&cluster, "client", NODES[0], &json!({}));
+    start_pod(&cluster, "web", NODES[1], &json!({}));
+    expose(&cluster, "web");
+    cluster.kubectl(&["create", "ingress", "web", "--rule=/*=web:80"]).ok();
+    let node_port = format!("{}:30080", cluster.field(&["pod", "client"], "{.status.hostIP}"));
+    eventually("the node port", || answers(&cluster, "client", &node_port, "web"));
+
+    let peer = json!({"namespaceSelector": {"matchLabels": {"name": "ingress-nginx"}}});
+    let policy = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "web"},
+        "spec": {"podSelector": {"matchLabels": {"app": "web"}}, "ingress": [{"from": [peer]}]},
+    });
+    create(&cluster, &policy);
+    eventually("a closed node port", || !answers(&cluster, "client", &node_port, "web"));
+    eventually("the Ingress", || answers(&cluster, "client", "app.localhost", "web"));
+    assert!(!answers(&cluster, "client", &node_port, "web"));
 }

@@ -18,6 +18,8 @@ struct Controller {
 /// The `k8s-app` of the pods that represent the proxy itself.
 pub const OWN_NAME: &str = "coracle-ingress";
 const SYSTEM: &str = "kube-system";
+/// Stands for any other name. No selector can list this value, because it is not a valid one.
+const OTHER: &str = "?";
 const NAME_LABELS: [&str; 4] =
     ["app.kubernetes.io/name", "app.kubernetes.io/instance", "app", "k8s-app"];
 const NAMESPACE_LABELS: [&str; 3] =
@@ -48,10 +50,19 @@ pub fn is_named_by([pods, namespaces]: &[Option<LabelSelector>; 2]) -> bool {
                 })
         };
         controller.namespaces.iter().any(|&namespace| {
-            // No selector can list this value, because it is not a valid one.
-            let other = "?";
-            let other_namespace = if namespace == SYSTEM { SYSTEM } else { other };
-            selects(namespace, controller.name) && !selects(other_namespace, other)
+            let other_namespace = if namespace == SYSTEM { SYSTEM } else { OTHER };
+            selects(namespace, controller.name) && !selects(other_namespace, OTHER)
         })
     })
+}
+
+/// True if a pod of `namespace` that the peer selects is the real controller, for which the proxy does not stand in.
+///
+/// Any tenant can give a pod a controller's labels. So the namespace has to be a controller's usual one, or one that the
+/// peer singles out.
+pub fn may_have_controller([_, namespaces]: &[Option<LabelSelector>; 2], namespace: &str) -> bool {
+    let selects_any = namespaces
+        .iter()
+        .all(|selector| selector.matches(|key| NAMESPACE_LABELS.contains(&key).then_some(OTHER)));
+    !selects_any || CONTROLLERS.iter().any(|controller| controller.namespaces.contains(&namespace))
 }

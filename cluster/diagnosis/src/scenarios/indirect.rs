@@ -122,7 +122,7 @@ fn a_binary_secret_is_a_variable() {
 }
 
 #[test]
-fn the_proxy_stands_in_for_an_absent_controller_on_its_own_node() {
+fn the_proxy_stands_in_for_an_absent_controller() {
     let pod = |app: &str, node: &str| {
         let metadata = json!({"namespace": "kube-system", "labels": {"k8s-app": app}, "creationTimestamp": ago(1)});
         json!({"metadata": metadata, "spec": {"nodeName": node}, "status": condition("Ready", "True", "")})
@@ -131,7 +131,7 @@ fn the_proxy_stands_in_for_an_absent_controller_on_its_own_node() {
         ("kube-system", "metrics", "n", "it closes port", false),
         ("elsewhere", "metrics", "n", "app=coracle-ingress", true),
         ("kube-system", "traefik", "n", "app=coracle-ingress", true),
-        ("kube-system", "metrics", "m", "ipBlock with 10.244.3.1/32", true),
+        ("kube-system", "metrics", "m", "it closes port", false),
     ] {
         let peer = json!({"namespaceSelector": {"matchLabels": {"name": namespace}}, "podSelector": {"matchLabels": {"k8s-app": "traefik"}}});
         let shop = shop()

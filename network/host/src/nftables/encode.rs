@@ -213,6 +213,9 @@ impl List {
             Term::KeepDestination => {
                 self.key(&[Field::Address(Side::To)]).simple("nat", &[1, family as u32, REGISTER])
             }
+            Term::Snat(to) => {
+                self.immediate(REGISTER, &octets(*to)).simple("nat", &[0, family as u32, REGISTER])
+            }
             Term::Masquerade => self.simple("masq", &[]),
             Term::MasqueradeRandomly => self.simple("masq", &[0x10]),
             // Type, ICMP code.

@@ -157,6 +157,8 @@ pub enum Term {
     DnatByMap(Vec<Field>, String),
     /// `dnat to ip daddr`, which changes nothing and keeps later chains from translating.
     KeepDestination,
+    /// `snat to ADDRESS`
+    Snat(IpAddr),
     Masquerade,
     /// `masquerade fully-random`
     MasqueradeRandomly,

@@ -13,13 +13,13 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 
 use crate::memory::{Gauge, GaugedSocket, Holder, Ledger, Side};
-use crate::transport::Peer;
+use crate::transport::{Mark, Peer};
 
 /// The receive buffer of a connection that is opened while memory is tight. The kernel doubles it.
 const TIGHT_RECEIVE_BYTES: u32 = 32 << 10;
 
 /// Makes the socket for an endpoint, and so chooses its network namespace.
-pub type NewSocket = fn(SocketAddr) -> io::Result<TcpSocket>;
+pub type NewSocket = fn(SocketAddr, Option<Mark>) -> io::Result<TcpSocket>;
 
 pub struct Dialer {
     /// Accepts any certificate, as ingress-nginx does: pods have those that they have signed themselves.
@@ -36,7 +36,7 @@ impl Dialer {
 
     /// The connection counts for the holder of the calling task.
     pub async fn dial(&self, peer: Peer<'_>) -> Result<(Stream, Arc<Gauge>), Error> {
-        let connected = within(peer.connect_timeout, self.connect(peer.endpoint)).await;
+        let connected = within(peer.connect_timeout, self.connect(peer)).await;
         let stream = connected.map_err(|error| connect_error(peer.endpoint, error))?;
         let socket = GaugedSocket::new(stream, Side::Endpoint, &self.ledger);
         let gauge = socket.gauge().clone();
@@ -48,12 +48,12 @@ impl Dialer {
         Ok((secured.map_err(tls_error)?, gauge))
     }
 
-    async fn connect(&self, endpoint: SocketAddr) -> io::Result<TcpStream> {
-        let socket = (self.new_socket)(endpoint)?;
+    async fn connect(&self, peer: Peer<'_>) -> io::Result<TcpStream> {
+        let socket = (self.new_socket)(peer.endpoint, peer.mark)?;
         if self.ledger.is_tight() {
             socket.set_recv_buffer_size(TIGHT_RECEIVE_BYTES)?;
         }
-        let stream = socket.connect(endpoint).await?;
+        let stream = socket.connect(peer.endpoint).await?;
         stream.set_nodelay(true)?;
         Ok(stream)
     }

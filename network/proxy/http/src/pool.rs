@@ -17,7 +17,7 @@ use hyper::client::conn::{http1, http2};
 use tokio::time::Instant;
 
 use crate::memory::{Gauge, Ledger};
-use crate::transport::Way;
+use crate::transport::{Mark, Way};
 use crate::upload::Upload;
 
 /// With the sweep's period, below the five seconds after which common servers close an idle connection.
@@ -74,7 +74,7 @@ impl Link {
     }
 }
 
-pub type Place = (Way, SocketAddr);
+pub type Place = (Way, SocketAddr, Option<Mark>);
 
 #[derive(Default)]
 struct Idle {

@@ -111,11 +111,16 @@ impl Failure {
     }
 }
 
+/// The mark of a socket's packets, for the node's firewall.
+pub type Mark = u32;
+
 /// The server for one attempt.
 #[derive(Clone, Copy)]
 pub struct Peer<'a> {
     pub way: &'a Way,
     pub endpoint: SocketAddr,
+    /// Requests with different marks never share a connection.
+    pub mark: Option<Mark>,
     pub connect_timeout: Duration,
 }
 
@@ -149,8 +154,8 @@ impl Transport {
         head: &Parts,
         upload: &Upload,
     ) -> Result<Response<Download>, Failure> {
-        let (place, mut request) =
-            ((peer.way.clone(), peer.endpoint), message(peer, head, upload)?);
+        let place = (peer.way.clone(), peer.endpoint, peer.mark);
+        let mut request = message(peer, head, upload)?;
         let (answer, link) = loop {
             let idle = self.pool.take(&place);
             let was_idle = idle.is_some();

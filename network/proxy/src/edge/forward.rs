@@ -18,6 +18,7 @@ use http_server::budget::{Purpose, Room, Slot};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use nix::sys::socket::{setsockopt, sockopt};
 use proxy_http::asked::{Asked, redirect};
 use proxy_http::download::{Cutoff, Download};
 use proxy_http::headers::{allowed_upgrade, has_plain_framing, remove_hop_by_hop, rewrite};
@@ -28,7 +29,7 @@ use proxy_http::refusal::{
     TIMED_OUT, TOO_LARGE, UNRESOLVED,
 };
 use proxy_http::spool::Spool;
-use proxy_http::transport::{Failure, Peer, Timeouts, Transport, Way};
+use proxy_http::transport::{Failure, Mark, Peer, Timeouts, Transport, Way};
 use proxy_http::upload::Upload;
 use proxy_http::visitor::Visitor;
 use tokio::net::TcpSocket;
@@ -332,7 +333,9 @@ impl Forwarder {
             if !self.gate.allows(&connection) {
                 return Err(DENIED);
             }
-            let peer = Peer { way: order.way, endpoint, connect_timeout: order.timeouts.connect };
+            let mark = self.gate.mark(&connection);
+            let peer =
+                Peer { way: order.way, endpoint, mark, connect_timeout: order.timeouts.connect };
             let outcome = tokio::select! {
                 biased;
                 outcome = self.transport.send(peer, head, upload) => outcome,
@@ -386,7 +389,11 @@ async fn tunnel(
 }
 
 /// A socket in the pods' network, which without root is not the process's.
-pub(super) fn endpoint_socket(endpoint: SocketAddr) -> io::Result<TcpSocket> {
+pub(super) fn endpoint_socket(endpoint: SocketAddr, mark: Option<Mark>) -> io::Result<TcpSocket> {
     let new = if endpoint.is_ipv4() { TcpSocket::new_v4 } else { TcpSocket::new_v6 };
-    network::node_netns::open(new)
+    let socket = network::node_netns::open(new)?;
+    if let Some(mark) = mark {
+        setsockopt(&socket, sockopt::Mark, &mark)?;
+    }
+    Ok(socket)
 }

@@ -124,7 +124,9 @@ impl Relayed {
             if !forwarder.gate.allows(&connection) {
                 return Err(DENIED);
             }
-            let peer = Peer { way: order.way, endpoint, connect_timeout: order.timeouts.connect };
+            let mark = forwarder.gate.mark(&connection);
+            let peer =
+                Peer { way: order.way, endpoint, mark, connect_timeout: order.timeouts.connect };
             let mut server = match forwarder.transport.connect(peer).await {
                 Ok(server) => server,
                 Err(failure) => {

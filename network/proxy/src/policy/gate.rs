@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::dns::Dns;
+use super::proxies::MARK;
 use super::rules::{Addresses, Chain, Connection};
 
 /// Judges a relayed connection as if its client had connected to the pod itself.
@@ -73,6 +74,13 @@ impl Gate {
             has_node || chains.iter().all(|chain| chain.allows(connection))
         };
         connection.client.is_loopback() || self.0.borrow().as_ref().is_some_and(passes)
+    }
+
+    /// The mark for a connection that another node has to recognize as the proxy's.
+    pub(crate) fn mark(&self, connection: &Connection) -> Option<u32> {
+        let verdicts = self.0.borrow();
+        let chains = &verdicts.as_ref()?.chains;
+        chains.iter().any(|chain| chain.admits_remotely(connection)).then_some(MARK)
     }
 
     /// Runs `relay` until it ends or a policy forbids the connection.

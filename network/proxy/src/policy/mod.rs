@@ -11,6 +11,7 @@
 mod budget;
 mod dns;
 mod gate;
+mod proxies;
 mod rules;
 mod run;
 mod start;

@@ -26,6 +26,12 @@ pub struct Chain {
     /// The ranges of this node's pods, which are closed but for the addresses in `known`.
     pub ranges: Vec<IpNet>,
     pub known: Addresses,
+    /// The rules of other nodes' pods that admit this node's proxy. The rules of a former release lack this field.
+    #[serde(default)]
+    pub remote: Vec<Rule>,
+    /// The addresses from which the proxy connects under those rules.
+    #[serde(default)]
+    pub proxy_sources: Vec<IpAddr>,
 }
 
 #[derive(PartialEq, Deserialize, Serialize)]
@@ -133,26 +139,49 @@ impl Chain {
     /// Knows no pod.
     pub fn closed(direction: Direction, ranges: Vec<IpNet>) -> Self {
         let (isolated, known) = (Addresses::new(), Addresses::new());
-        Self { direction, allowed: vec![], isolated, ranges, known }
+        Self {
+            direction,
+            allowed: vec![],
+            isolated,
+            ranges,
+            known,
+            remote: vec![],
+            proxy_sources: vec![],
+        }
     }
 
     pub fn allows(&self, connection: &Connection) -> bool {
-        let Connection { client, server, protocol, .. } = *connection;
-        let publisher = connection.publisher.as_deref();
+        let Connection { client, server, .. } = *connection;
         let (subject, other) = self.direction.either((client, server.ip()), (server.ip(), client));
         if !self.isolated.contains(&subject) {
             return self.known.contains(&subject) || !within(&self.ranges, subject);
         }
         let has_peer = |rule: &Rule| {
-            publisher.is_some() && publisher == rule.routes_of.as_deref()
-                || rule.peers.iter().any(|peer| peer.contains(other))
+            rule.has_publisher(connection) || rule.peers.iter().any(|peer| peer.contains(other))
         };
-        let has_port = |port: &Port| match port {
+        let mut own = self.allowed.iter().filter(|rule| rule.subjects.contains(&subject));
+        own.any(|rule| has_peer(rule) && rule.has_port(connection))
+    }
+
+    /// True if the server is on another node, and admits the proxy for this connection.
+    pub fn admits_remotely(&self, connection: &Connection) -> bool {
+        let server = connection.server.ip();
+        let mut own = self.remote.iter().filter(|rule| rule.subjects.contains(&server));
+        own.any(|rule| rule.has_publisher(connection) && rule.has_port(connection))
+    }
+}
+
+impl Rule {
+    fn has_publisher(&self, connection: &Connection) -> bool {
+        self.routes_of.is_some() && self.routes_of.as_deref() == connection.publisher.as_deref()
+    }
+
+    fn has_port(&self, connection: &Connection) -> bool {
+        let Connection { server, protocol, .. } = *connection;
+        self.ports.iter().any(|port| match port {
             Port::Any => true,
             Port::Numbers(of, numbers) => *of == protocol && numbers.contains(&server.port()),
             Port::Named(of, servers) => *of == protocol && servers.contains(&server),
-        };
-        let mut own = self.allowed.iter().filter(|rule| rule.subjects.contains(&subject));
-        own.any(|rule| has_peer(rule) && rule.ports.iter().any(has_port))
+        })
     }
 }

@@ -6,13 +6,14 @@ use std::time::Duration;
 use base::task::BoxFuture;
 use client::Cache;
 use client::cache::Config as Selectors;
-use client::light::{Namespace, Pod};
+use client::light::{Namespace, Node, Pod};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::dns::Dns;
 use super::gate::Verdicts;
+use super::proxies::Proxies;
 use super::rules::{Chain, Direction};
 use super::start::remember;
 use super::table::{self, remove};
@@ -104,6 +105,8 @@ impl Enforcer {
         let pods =
             waking(Cache::start_pruned(api, Selectors::default(), stop.clone(), prune), &self.wake);
         let slices = watch(&self.client, Dns::selectors(), &self.wake, &stop);
+        // Not awaited: without it, only the proxies of other nodes are kept out.
+        let nodes: Cache<Node> = watch(&self.client, Selectors::default(), &self.wake, &stop);
         let (mut written, mut own_dns) = (None, self.cluster.dns.subscribe());
         while !stop.is_cancelled() && self.has_policies() {
             let listed =
@@ -129,15 +132,18 @@ impl Enforcer {
                     let dns = Dns::read(&slices).with(*own_dns.borrow_and_update());
                     let cluster = self.cluster.clone();
                     let started = Instant::now();
-                    let (chains, too_large) = self.chains(&pods, &namespaces, &dns);
+                    let proxies = Proxies::from_nodes(&nodes.list());
+                    let (chains, too_large) = self.chains(&pods, &namespaces, &dns, &proxies);
                     let took = started.elapsed();
                     let (content, former) = (table::content(&chains, &dns), written.take());
                     // Without root, the host's addresses are in another namespace than the bridge's.
                     let mut node = link::addresses_except(&[]);
                     let write = move || {
                         node.extend(link::addresses_except(&[]));
+                        // The table comes first, because it translates the connections that the gate marks.
+                        let written = table::write(&cluster.names, content, former);
                         cluster.gate.set(Verdicts { chains, node, dns });
-                        table::write(&cluster.names, content, former)
+                        written
                     };
                     let result = program::on_node(write).await;
                     self.report(result.as_ref().err().map(Error::to_string), too_large);
@@ -173,6 +179,7 @@ impl Enforcer {
         pods: &Cache<Pod>,
         namespaces: &Cache<Namespace>,
         dns: &Dns,
+        proxies: &Proxies,
     ) -> (Vec<Chain>, Vec<Arc<Policy>>) {
         let (policies, ranges) = (&by_age(&self.policies), self.cluster.node_ranges());
         let world = World {
@@ -180,6 +187,7 @@ impl Enforcer {
             pods: &pods.list(),
             namespaces,
             dns,
+            proxies,
             node: self.notices.node_name(),
             ranges,
         };

@@ -5,6 +5,7 @@
 //!                egress:  return if a policy allows it, drop if the source is isolated
 //!                ingress: the same for the destination
 //! input ───────► the same for packets to the built-in DNS
+//! proxy ───────► the proxy's marked connections get its own source address
 //! ```
 //!
 //! Postrouting sees bridged, routed and IPVS packets alike, after DNAT and before masquerading. Every
@@ -14,12 +15,13 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
-use network::Names;
 use network::nftables::Op::Is;
 use network::nftables::Term::{Address, Then};
 use network::nftables::{self, ChainType, Flow, Hook, Kernel, Rule, Side, Table, Term, Verdict};
+use network::{Names, Protocol};
 
 use super::dns::{self, Dns};
+use super::proxies::MARK;
 use super::rules::{Addresses, Chain, Peer, Port};
 use crate::model::Family;
 use crate::settings::BRIDGE_NETFILTER;
@@ -30,6 +32,8 @@ const ON_LINK: IpNet = IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xfe00, 0, 0, 
 
 /// After IPVS, which translates at this hook.
 const INPUT_PRIORITY: i32 = 110;
+/// Before all masquerading.
+const SNAT_PRIORITY: i32 = 80;
 
 /// The rules of one family.
 #[derive(PartialEq)]
@@ -38,6 +42,8 @@ pub struct Content {
     chains: Vec<(&'static str, Vec<Rule>)>,
     /// The conditions for packets to the node that policies decide on.
     input: Vec<Rule>,
+    /// The translation of the proxy's marked connections.
+    proxy: Vec<Rule>,
 }
 
 /// The rules that are in force, and the table of each family.
@@ -63,7 +69,18 @@ pub fn content(chains: &[Chain], dns: &Dns) -> [Content; 2] {
     Family::ALL.map(|family| Content {
         chains: chains.iter().map(|chain| (chain.direction.name(), rules(chain, family))).collect(),
         input: to_dns.iter().filter_map(|one| port(one, family)).collect(),
+        proxy: chains.iter().filter_map(|chain| translation(chain, family)).collect(),
     })
+}
+
+fn translation(chain: &Chain, family: Family) -> Option<Rule> {
+    let source = chain.proxy_sources.iter().find(|one| Family::of(**one) == family)?;
+    // The protocol leaves out a tunnel's outer packets, which inherit the mark.
+    let mut rule = vec![Term::MarkIs(MARK), Term::Protocol(Protocol::Tcp), Term::Local(Side::From)];
+    // Other clusters on the host use the same mark.
+    let servers: Addresses = chain.remote.iter().flat_map(|rule| &rule.subjects).copied().collect();
+    rule.extend([any_of(&servers, Side::To, family)?, Term::Snat(*source)]);
+    Some(rule)
 }
 
 /// Writes nothing if `former` has this content and is still in the kernel.
@@ -84,7 +101,7 @@ pub fn write(
             open.into_iter().collect::<io::Result<_>>().map_err(Error::io("reach nftables"))?
         }
     };
-    for ((table, Content { chains, input }), family) in
+    for ((table, Content { chains, input, proxy }), family) in
         tables.iter_mut().zip(&content).zip(Family::ALL)
     {
         table.reset();
@@ -102,6 +119,13 @@ pub fn write(
                 "input",
                 (ChainType::Filter, Hook::Input, INPUT_PRIORITY),
                 &to_node,
+            );
+        }
+        if !proxy.is_empty() {
+            table.add_base_chain(
+                "proxy",
+                (ChainType::Nat, Hook::Postrouting, SNAT_PRIORITY),
+                proxy,
             );
         }
         table.commit().map_err(Error::io("write the policy table"))?;

@@ -15,6 +15,7 @@ use objects::selector::LabelSelector;
 
 use super::budget::{Budget, RULE_COST};
 use super::dns::{self, Dns};
+use super::proxies::Proxies;
 use super::rules::{Addresses, Chain, Direction, Peer, Port, Rule, within};
 use super::views::{self, Policy};
 use crate::model::protocol;
@@ -26,6 +27,7 @@ pub struct World<'a> {
     pub pods: &'a [Arc<Pod>],
     pub namespaces: &'a Cache<Namespace>,
     pub dns: &'a Dns,
+    pub proxies: &'a Proxies,
     pub node: &'a str,
     /// The ranges of its pods.
     pub ranges: Vec<IpNet>,
@@ -72,7 +74,61 @@ impl World<'_> {
                 }
             }
         }
+        if direction == Direction::Ingress {
+            // These rules come last, so that they take the budget of no other.
+            chain.proxy_sources = self.proxies.sources(self.node);
+            let mut sources: Addresses =
+                self.proxies.other_sources(self.node).into_iter().collect_set();
+            for address in self.attached().flat_map(ips) {
+                sources.remove(&address);
+            }
+            for policy in
+                self.policies.iter().filter(|it| it.spec.policy_types.iter().any(|one| one == kind))
+            {
+                let budget = budgets.entry(namespace(&**policy)).or_default();
+                if self.admit_proxies(policy, &sources, &mut chain, budget).is_none() {
+                    too_large.push(policy.clone());
+                }
+            }
+        }
         (chain, too_large)
+    }
+
+    /// Admits the proxies of other nodes, at `sources`, to this node's pods, and this node's proxy to their pods.
+    /// `None` if that is over the budget.
+    fn admit_proxies(
+        &self,
+        policy: &Policy,
+        sources: &Addresses,
+        chain: &mut Chain,
+        budget: &mut Budget,
+    ) -> Option<()> {
+        for rule in &policy.spec.ingress {
+            if sources.is_empty()
+                || !rule.from.iter().any(|peer| self.stands_for_edge(policy, peer))
+            {
+                continue;
+            }
+            let mut local = Addresses::new();
+            let mut remote = Addresses::new();
+            for pod in self.select(policy, [&policy.spec.pod_selector, &None]) {
+                let node = pod.spec.node_name.as_deref().unwrap_or_default();
+                let subjects = if node == self.node { &mut local } else { &mut remote };
+                subjects
+                    .extend(ips(pod).into_iter().filter(|ip| self.proxies.is_in_range(node, *ip)));
+            }
+            if !local.is_empty() {
+                budget.spend(rule.ports.len().max(1), sources.len())?;
+                let open = self.rule(policy, &local, &[], &rule.ports, budget)?;
+                chain.allowed.push(Rule { peers: vec![Peer::Pods(sources.clone())], ..open });
+            }
+            if !remote.is_empty() {
+                let open = self.rule(policy, &remote, &[], &rule.ports, budget)?;
+                let routes_of = Some(namespace(policy).to_owned());
+                chain.remote.push(Rule { peers: vec![], routes_of, ..open });
+            }
+        }
+        Some(())
     }
 
     /// False if a rule is left out.
@@ -187,6 +243,7 @@ impl World<'_> {
                 && label(pod, "k8s-app") != Some(ingress_peers::OWN_NAME)
                 && pods.iter().all(|selector| selector.matches(|key| label(pod, key)))
                 && self.is_in_scope(policy, namespaces.as_ref(), namespace(pod))
+                && ingress_peers::may_have_controller(&selectors, namespace(pod))
         };
         ingress_peers::is_named_by(&selectors)
             && !self.pods.iter().map(|pod| &**pod).any(is_controller)
@@ -297,6 +354,7 @@ mod tests {
             policies: &[of(json!({"metadata": {"namespace": "a"}, "spec": spec}))],
             pods: &pods,
             dns: &Dns::default(),
+            proxies: &Proxies::default(),
             node: "n",
             namespaces: &Cache::of(["a", "b"].map(namespace)),
             ranges: vec!["10.0.0.0/24".parse().unwrap()],

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use client::Cache;
-use client::light::{Namespace, Pod};
+use client::light::{Namespace, Node, Pod};
 use network::Protocol::{self, Tcp, Udp};
 use serde_json::{Value, json};
 
 use super::dns::Dns;
 use super::gate::{Gate, Verdicts};
+use super::proxies::Proxies;
 use super::rules::{Connection, Direction};
 use super::world::World;
 use crate::objects::of;
@@ -40,7 +41,12 @@ fn gate_beside(namespace: &str, spec: Value, further: &[Arc<Pod>]) -> Gate {
         "ports": [{"name": "dns", "port": 5300}],
     }));
     let dns = Dns::read(&Cache::of([slice]));
+    let nodes: [Arc<Node>; 2] =
+        [("n", "10.0.0.0/24"), ("m", "10.0.1.0/24")].map(|(name, range)| {
+            of(json!({"metadata": {"name": name}, "spec": {"podCIDRs": [range]}}))
+        });
     let world = World {
+        proxies: &Proxies::from_nodes(&nodes),
         policies: &[of(json!({"metadata": {"namespace": namespace}, "spec": spec}))],
         pods: &[&pods[..], further].concat(),
         namespaces: &Cache::of(namespaces),
@@ -181,4 +187,58 @@ fn an_egress_rule_that_names_a_controller_opens_no_backend() {
     let rules = json!([{"to": [{"namespaceSelector": {"matchLabels": {"name": "traefik"}}}]}]);
     let gate = gate("a", json!({"podSelector": {}, "policyTypes": ["Egress"], "egress": rules}));
     assert!(!passes_edge(&gate, "10.0.0.2:1", "10.0.0.3:80"));
+}
+
+/// The verdicts if port 80 in the namespace `a` admits Traefik, beside one pod on the other node.
+fn gate_for_traefik(namespace: &str, app: &str, address: &str) -> Gate {
+    let pod: Arc<Pod> = of(json!({
+        "metadata": {"namespace": namespace, "labels": {"app": app}},
+        "spec": {"nodeName": "m"},
+        "status": {"phase": "Running", "podIP": address},
+    }));
+    let peer = json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "traefik"}}});
+    let rules = json!([{"from": [peer], "ports": [{"port": 80}]}]);
+    let spec = json!({"podSelector": {}, "policyTypes": ["Ingress"], "ingress": rules});
+    gate_beside("a", spec, &[pod])
+}
+
+#[test]
+fn a_tenants_pod_with_a_controllers_labels_does_not_displace_the_proxy() {
+    for (namespace, expected) in [("b", true), ("kube-system", false)] {
+        let gate = gate_for_traefik(namespace, "traefik", "10.0.1.2");
+        assert_eq!(passes_edge(&gate, "192.0.2.7:1", "10.0.0.2:80"), expected, "{namespace}");
+    }
+}
+
+#[test]
+fn only_the_proxy_of_another_node_is_admitted() {
+    for (pod, client, server, expected) in [
+        ("10.0.1.2", "10.0.1.255:1", "10.0.0.2:80", true),
+        ("10.0.1.2", "10.0.1.255:1", "10.0.0.2:81", false),
+        ("10.0.1.2", "10.0.1.1:1", "10.0.0.2:80", false),
+        ("10.0.1.2", "10.0.1.2:1", "10.0.0.2:80", false),
+        ("10.0.1.255", "10.0.1.255:1", "10.0.0.2:80", false),
+    ] {
+        let connection = Connection::new(client.parse().unwrap(), server.parse().unwrap(), Tcp);
+        let gate = gate_for_traefik("b", "web", pod);
+        assert_eq!(gate.allows(&connection), expected, "{client} to {server} beside {pod}");
+    }
+}
+
+#[test]
+fn only_the_routes_of_a_remote_pods_namespace_are_marked() {
+    for (pod, server, publisher, expected) in [
+        ("10.0.1.2", "10.0.1.2:80", Some("a"), true),
+        ("10.0.1.2", "10.0.1.2:80", Some("b"), false),
+        ("10.0.1.2", "10.0.1.2:80", None, false),
+        ("10.0.1.2", "10.0.1.2:81", Some("a"), false),
+        ("10.0.1.2", "10.0.0.2:80", Some("a"), false),
+        ("10.9.9.2", "10.9.9.2:80", Some("a"), false),
+    ] {
+        let [client, server] = ["127.0.0.1:1", server].map(|end| end.parse().unwrap());
+        let publisher = publisher.map(Arc::<str>::from);
+        let connection = Connection::through_edge(client, server, publisher.as_ref());
+        let mark = gate_for_traefik("a", "web", pod).mark(&connection);
+        assert_eq!(mark.is_some(), expected, "{server} {publisher:?}");
+    }
 }

@@ -149,29 +149,20 @@ pub fn cut_route(
     is_built_in: bool,
 ) -> Option<Finding> {
     let home = namespace(service);
-    let admits = |peer: &Value, pod: &Value| {
+    let admits = |peer: &Value| {
         if !is_built_in {
             return exists(context, peer, home);
         }
-        peer["ipBlock"].is_object()
-            || stand_in::is_meant_by(context, peer, home)
-                && stand_in::remote_sources(context, pod).is_empty()
+        peer["ipBlock"].is_object() || stand_in::is_meant_by(context, peer, home)
     };
     let targets = targets(context, service, port);
     let policy = for_all(&targets, |target| {
-        context.policies.forbidding(target.pod, INGRESS, target, &|peer| admits(peer, target.pod))
+        context.policies.forbidding(target.pod, INGRESS, target, &admits)
     })?;
-    let mut sources = targets.iter().map(|it| stand_in::remote_sources(context, it.pod));
-    let advice = if !is_built_in {
-        String::new()
-    } else if let Some(ranges) = sources.find(|it| !it.is_empty()) {
-        format!(
-            " (pods on other nodes than the proxy need an ipBlock with {}, or with the machine's address if the nodes share its network)",
-            list(ranges)
-        )
+    let advice = if is_built_in {
+        " (allow them as the pods app=coracle-ingress of kube-system)"
     } else {
-        " (allow them with an ipBlock, or as the pods app=coracle-ingress of kube-system)"
-            .to_owned()
+        ""
     };
     let message = format!(
         "it closes port {} of the pods of the Service {} to a route's clients{advice}; {}",
