@@ -21,7 +21,7 @@ use serde_json::Value;
 use servers::{AGENT_FILE, SERVER_FILE, WITNESS_FILE};
 
 use super::log_source::Source;
-use super::redaction::Redactor;
+use super::redaction::{Redactor, without_request_path};
 use super::report::{self, Audience, Report};
 use super::{logs, objects, status};
 
@@ -187,7 +187,7 @@ impl Bundle {
         for node in nodes.filter(|node| node.log != cluster.log && node.log.exists()) {
             let mut source = Source::File { path: node.log, offset: 0 };
             let copied = logs::tail(&mut source, MAX_LOG_LINES, &|_| true).map(|lines| {
-                let text = lines.iter().map(|line| printable(&line.text) + "\n").collect();
+                let text = lines.iter().map(|line| printable(&without_request_path(&line.text)) + "\n").collect();
                 self.texts.insert(format!("logs/nodes/{}.log", node.name), text);
             });
             outcome = outcome.and(copied);
@@ -206,7 +206,7 @@ impl Bundle {
                 let own = lines
                     .iter()
                     .filter(|line| part.is_none_or(|part| logs::is_of_part(line, part)));
-                own.map(|line| printable(&line.text) + "\n").collect()
+                own.map(|line| printable(&without_request_path(&line.text)) + "\n").collect()
             };
             self.texts.entry("logs/all.log".to_owned()).or_insert_with(|| of(None));
             for part in &report.parts {

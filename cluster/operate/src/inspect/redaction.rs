@@ -190,6 +190,17 @@ fn without_credentials(word: &str) -> String {
     format!("{scheme}://{user}{place}{}", &rest[url.len()..])
 }
 
+/// Takes the path out of a line about a visitor's request, since webhooks and shared links have their tokens there.
+pub fn without_request_path(line: &str) -> String {
+    let redacted = || {
+        let (request, rest) = line.split_once(" HTTP/")?;
+        let (start, place) = request.split_once("://")?;
+        let (host, _path) = place.split_once('/')?;
+        Some(format!("{start}://{host}/{REDACTED} HTTP/{rest}"))
+    };
+    redacted().unwrap_or_else(|| line.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -218,6 +229,18 @@ mod tests {
         assert!(!text.contains("MARK") && !text.contains("letmein"), "{text}");
         for kept in ["checkout: REDACTED, REDACTED", "shop:1", "PASSWORD", "shown", ":3"] {
             assert!(text.contains(kept), "{kept}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_visitors_request_loses_its_path() {
+        for line in [
+            r#"a request met a failure: ::1 "GET http://h:81/@ HTTP/1.1" 502 route=Ingress/a/b"#,
+            r#"{"message":"::1 \"POST https://h/@ HTTP/2\" 200"}"#,
+            "cannot pull https://registry.test/v2/app",
+        ] {
+            let logged = line.replace('@', "hook/MARK/https://a.test/?...");
+            assert_eq!(without_request_path(&logged), line.replace('@', REDACTED));
         }
     }
 
