@@ -157,12 +157,13 @@ impl AuthService {
         for edits in [&DESCRIPTION.request, &self.headers] {
             Changes::expand(edits, scope, None)?.apply(&mut head.headers);
         }
-        let order = Order::new(
+        let mut order = Order::new(
             Some(&route.publisher),
             &route.backend,
             &route.way,
             scope.rule.settings.timeouts,
         );
+        order.record = Some(scope.call.record.clone());
         let answer =
             subrequest::send(forwarder, scope.call, &head, order).await.map_err(blame_service)?;
         let (answer, body) = answer.into_parts();
@@ -182,7 +183,10 @@ impl AuthService {
             }
             (StatusCode::UNAUTHORIZED, None) => UNAUTHORIZED.into_response(),
             (StatusCode::FORBIDDEN, _) => FORBIDDEN.into_response(),
-            _ => return Err(NO_VERDICT),
+            (status, _) => {
+                scope.call.record.set_error(&format!("it answered {status}"));
+                return Err(NO_VERDICT);
+            }
         };
         refusal.headers_mut().extend(pick(&answer.headers, &[WWW_AUTHENTICATE]));
         if self.always_sets_cookies || refusal.status().is_redirection() {

@@ -73,7 +73,10 @@ pub async fn admit(
     };
     let (identity, cookies) = match verdict {
         Verdict::Allowed { identity, cookies } => (identity, cookies),
-        Verdict::Refused(answer) => return Ok(Outcome::Answered(answer)),
+        Verdict::Refused(answer) => {
+            call.record.set_refusal((answer.status(), "the client has not passed the login"));
+            return Ok(Outcome::Answered(answer));
+        }
     };
     if access.login.is_some() {
         call.head.headers.remove(AUTHORIZATION);

@@ -61,9 +61,12 @@ async fn site(annotations: &str) -> World {
     world
 }
 
+fn forwarder_of(world: &World) -> Forwarder {
+    Forwarder::new(watch::channel(world.build().table).1, Gate::open(), vec![])
+}
+
 async fn start(world: &World, port: u16) -> SocketAddr {
-    let forwarder = Forwarder::new(watch::channel(world.build().table).1, Gate::open(), vec![]);
-    open(Arc::new(forwarder), Door::Node(port)).await
+    open(Arc::new(forwarder_of(world)), Door::Node(port)).await
 }
 
 /// `request` is `METHOD URL|header|header`. Returns the head of the response.
@@ -123,6 +126,22 @@ async fn the_service_of_auth_url_decides_and_alone_names_the_user() {
         ("auth-url=http://missing.ns.svc/", "GET /", "403"),
     ] {
         check_plain(&format!("{AUTH}|{more}"), request, expected).await;
+    }
+}
+
+#[tokio::test]
+async fn logins_and_error_pages_leave_their_cause_in_the_log() {
+    // Only a failure is logged with these.
+    let hidden = "enable-access-log=false|custom-http-errors=500|default-backend=a";
+    for (more, request, status, logged) in [
+        ("", "GET /|b: 403", "403", "has not passed the login"),
+        (hidden, "GET /|b: 302", "200", "it answered 302"),
+    ] {
+        let forwarder = Arc::new(forwarder_of(&site(&format!("{AUTH}|{more}")).await));
+        let front = format!("http://{}", open(forwarder.clone(), Door::Node(HTTP)).await);
+        check(&ask(&front, None, request).await, status);
+        let log = forwarder.observer.next_batch().await.log;
+        assert!(log.contains(logged), "{logged} in {log}");
     }
 }
 

@@ -33,9 +33,8 @@ pub async fn send(
     forwarder: &Forwarder,
     call: &Call,
     head: &Parts,
-    mut order: Order<'_>,
+    order: Order<'_>,
 ) -> Result<Response, Refusal> {
-    order.record = Some(call.record.clone());
     let slot = forwarder.slot().await?;
     let upload = Upload::new(None, &head.headers);
     let (mut answer, _) = forwarder.exchange(head, &upload, call.from, &order).await?;

@@ -53,8 +53,8 @@ pub struct Entry {
     pub took: Duration,
     /// True if the route has turned its access log off.
     pub is_quiet: bool,
-    /// The text of the proxy's own answer.
-    pub refusal: Option<&'static str>,
+    /// The proxy's own answer. An error page may give the client another status.
+    pub refusal: Option<Refusal>,
     /// The latest error of an endpoint, even if another one has answered since.
     pub error: Option<String>,
     client: Option<IpAddr>,
@@ -142,7 +142,7 @@ impl Record {
     pub fn set_refusal(&self, (status, text): Refusal) {
         let mut entry = self.entry();
         entry.status = status.as_u16();
-        entry.refusal = Some(text.trim_end());
+        entry.refusal = Some((status, text.trim_end()));
     }
 
     fn add_sent(&self, bytes: u64) {
@@ -171,7 +171,7 @@ impl Entry {
     /// True if the proxy or the way to an endpoint has failed. An application's own error is an answer like any other.
     pub fn is_failure(&self) -> bool {
         match self.refusal {
-            Some(_) => self.status >= 500,
+            Some((status, _)) => status.is_server_error(),
             None => self.error.is_some(),
         }
     }
@@ -200,7 +200,8 @@ impl fmt::Display for Entry {
             write!(f, " endpoint={endpoint}")?;
         }
         let mut causes = String::new();
-        for (name, text) in [("cause", self.refusal), ("error", self.error.as_deref())] {
+        let cause = self.refusal.map(|(_, text)| text);
+        for (name, text) in [("cause", cause), ("error", self.error.as_deref())] {
             if let Some(text) = text {
                 push_field(&mut causes, name, text.as_bytes());
             }
