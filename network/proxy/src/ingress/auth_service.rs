@@ -59,10 +59,13 @@ const NO_AUTHORITIES: Refusal = (
     "the node has no certificate authorities to verify the server of auth-url\n",
 );
 
+/// Login services also choose their rule by `X-Forwarded-Host`, `-Uri` and `-Method`. A trusted proxy in front may
+/// have passed those on from its client.
 static DESCRIPTION: LazyLock<Snippet> = LazyLock::new(|| {
     let text = "more_set_input_headers 'X-Original-URL: $scheme://$http_host$request_uri' \
         'X-Original-URI: $request_uri' 'X-Original-Method: $request_method' \
-        'X-Auth-Request-Redirect: $request_uri' 'X-Sent-From: nginx-ingress-controller';";
+        'X-Auth-Request-Redirect: $request_uri' 'X-Sent-From: nginx-ingress-controller' \
+        'X-Forwarded-Host: $http_host'; more_clear_input_headers X-Forwarded-Uri X-Forwarded-Method;";
     Snippet::parse(text).expect("it has only known variables")
 });
 

@@ -17,7 +17,7 @@ use super::routes_test::{LOGIN, ingress, spec};
 use crate::edge::forward::Forwarder;
 use crate::edge::forward_test::{Handler, listen, open};
 use crate::edge::visit::Door;
-use crate::edge::{HTTP, HTTPS};
+use crate::edge::{HTTP, HTTPS, parse_range};
 use crate::gateway::build_test::World;
 use crate::https::record::Record;
 use crate::policy::Gate;
@@ -143,6 +143,20 @@ async fn logins_and_error_pages_leave_their_cause_in_the_log() {
         let log = forwarder.observer.next_batch().await.log;
         assert!(log.contains(logged), "{logged} in {log}");
     }
+}
+
+#[tokio::test]
+async fn a_proxy_in_front_does_not_describe_another_request_to_the_login() {
+    let echoed = "got-x-forwarded-for,got-x-forwarded-host,got-x-forwarded-uri";
+    let world = site(&format!("{AUTH}|auth-response-headers={echoed}")).await;
+    let mut forwarder = forwarder_of(&world);
+    forwarder.intake.trust.by_headers = vec![parse_range("127.0.0.1").unwrap()];
+    let front = format!("http://{}", open(Arc::new(forwarder), Door::Node(HTTP)).await);
+    let claims = "x-forwarded-for: 192.0.2.7|x-forwarded-host: open.test|x-forwarded-uri: /open";
+    check(
+        &ask(&front, None, &format!("GET /|{claims}")).await,
+        "200|got-got-x-forwarded-for: 192.0.2.7|got-got-x-forwarded-host: h.test|!got-got-x-forwarded-uri",
+    );
 }
 
 /// Adds a younger Ingress in another namespace, whose backend approves everything.
