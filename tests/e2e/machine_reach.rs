@@ -83,3 +83,24 @@ fn load_balancers_and_new_ports_open_on_loopback_without_root() {
     await_pod("127.0.0.1:7002", "apples");
     assert_eq!(port("ls").ok().lines().count(), 2);
 }
+
+#[test]
+fn a_gateway_is_explained_at_the_port_that_reaches_it_without_root() {
+    prepare_host();
+    let installed = Installed::new();
+    let definitions = installed.binary().with_file_name("definitions.yaml");
+    std::fs::write(&definitions, include_str!("gateway/definitions.yaml")).expect("written");
+    let up = Up::containers().as_nobody(installed.binary()).arg("--isolated").arg("--gateway");
+    let cluster = up.arg(format!("--gateway-definitions={}", definitions.display())).start();
+    deploy(&cluster, "app", 80);
+    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/gateway.yaml");
+    cluster.kubectl(&["apply", "-f", example]).ok();
+    let address = || cluster.field(&["gateway", "web"], "{.status.addresses[*].value}");
+    eventually("an address on loopback", || address().starts_with("127."));
+    let url = format!("http://{}:8080", address().split(' ').next().expect("a first word"));
+    eventually("a way to the pod", || {
+        let mut command = as_nobody(installed.binary());
+        command.args(["explain", url.as_str(), "-HHost:app.localhost", "--data-dir"]);
+        run(command.arg(&cluster.data_dir), "").succeeded()
+    });
+}

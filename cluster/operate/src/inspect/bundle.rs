@@ -187,7 +187,10 @@ impl Bundle {
         for node in nodes.filter(|node| node.log != cluster.log && node.log.exists()) {
             let mut source = Source::File { path: node.log, offset: 0 };
             let copied = logs::tail(&mut source, MAX_LOG_LINES, &|_| true).map(|lines| {
-                let text = lines.iter().map(|line| printable(&without_request_path(&line.text)) + "\n").collect();
+                let text = lines
+                    .iter()
+                    .map(|line| printable(&without_request_path(&line.text)) + "\n")
+                    .collect();
                 self.texts.insert(format!("logs/nodes/{}.log", node.name), text);
             });
             outcome = outcome.and(copied);

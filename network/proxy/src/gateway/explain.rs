@@ -19,11 +19,15 @@ use super::views::{self, Gateway, Ref, Route};
 use crate::edge::explain::{Inquiry, Way};
 use crate::edge::visit::Door;
 use crate::edge::{Config, inputs, keys};
+use crate::load_balancer::SUBSTITUTE_OFFSETS;
 use crate::objects::{addresses, namespace};
 
 /// The port that a listener would name for the request.
 fn listed_port(inquiry: &Inquiry<'_>, door: Option<&Door>) -> u16 {
-    if let Some(Door::Node(usual)) = door { *usual } else { inquiry.port }
+    match door {
+        Some(Door::Node(port) | Door::Own(.., port)) => *port,
+        None => inquiry.port,
+    }
 }
 
 /// If the URL has the address of a Gateway's Service.
@@ -37,7 +41,15 @@ pub fn door_at_address(
             all.any(|own| Some(own) == *address)
         })
     };
-    built.report.fronts.iter().find(is_at_address).map(|front| own_door(&front.gateway, *port))
+    let gateway = &built.report.fronts.iter().find(is_at_address)?.gateway;
+    let mut ports = vec![*port];
+    // Without root, the machine reaches a load balancer at substitutes of its ports.
+    if address.is_some_and(|it| it.is_loopback()) {
+        ports.extend(SUBSTITUTE_OFFSETS.iter().filter_map(|offset| port.checked_sub(*offset)));
+    }
+    let served =
+        ports.into_iter().find(|it| built.table.ports.contains_key(&own_door(gateway, *it)));
+    Some(own_door(gateway, served.unwrap_or(*port)))
 }
 
 /// A name that leads to no port of the node may lead to a load balancer.
