@@ -14,7 +14,7 @@ use super::front::{Front, own_door};
 use super::hosts::{self, covers};
 use super::ports::{Hit, Listener, Mode};
 use super::rules::Rule;
-use super::serve::location;
+use super::serve::{client_ports, location};
 use super::views::{self, Gateway, Ref, Route};
 use crate::edge::explain::{Inquiry, Way};
 use crate::edge::visit::Door;
@@ -135,7 +135,7 @@ pub fn way(inquiry: &Inquiry<'_>, door: &Door, listener: &Arc<Listener>) -> Way 
         Filter::Redirect(to) => Some(format!(
             "{} to {}",
             to.code.as_u16(),
-            location(to, &hit, asked, (door, &config.ports), None)
+            location(to, &hit, asked, &client_ports(door, &config.ports, Some(inquiry.port)), None)
         )),
         Filter::Rewrite { path: Some(new), .. } => Some(format!(
             "rewritten to {}",

@@ -23,6 +23,7 @@ use super::rules::Target;
 use crate::edge::forward::{Call, Forwarder, Order};
 use crate::edge::visit::Door;
 use crate::edge::{HTTP, HTTPS, NodePort};
+use crate::load_balancer::SUBSTITUTE_OFFSETS;
 
 const CLOSED: Refusal = (
     StatusCode::INTERNAL_SERVER_ERROR,
@@ -98,10 +99,9 @@ async fn pass_on<'a>(
             Filter::Request(edits) => edits.apply(&mut call.head.headers),
             Filter::Redirect(to) => {
                 let front_port = call.visitor.is_proxied.then_some(call.visitor.port);
-                return redirect(
-                    to.code,
-                    &location(to, hit, &call.asked, (door, &forwarder.ports), front_port),
-                );
+                let machine_port = network::isolation::is_inside().then_some(call.visitor.port);
+                let ports = client_ports(door, &forwarder.ports, machine_port);
+                return redirect(to.code, &location(to, hit, &call.asked, &ports, front_port));
             }
             Filter::Rewrite { host, path: new } => {
                 if let Some(host) = host {
@@ -130,21 +130,35 @@ async fn pass_on<'a>(
     forwarder.forward(call, order).await
 }
 
-/// A client that has come to a port of the node is sent to another of those. One that has come to `front_port` of
-/// a trusted proxy knows nothing of the node's ports.
+/// The ports that a client of this door uses in place of the listeners' own. `machine_port` is the port in its URL,
+/// if it may have come through the machine of isolated nodes, which has substitutes for 80 and 443 without root.
+pub fn client_ports(door: &Door, of_node: &[NodePort], machine_port: Option<u16>) -> Vec<NodePort> {
+    match door {
+        Door::Node(_) => of_node.to_vec(),
+        Door::Own(_, own @ (HTTP | HTTPS)) => SUBSTITUTE_OFFSETS
+            .into_iter()
+            .filter(|offset| machine_port == Some(*own + *offset))
+            .flat_map(|offset| [HTTP, HTTPS].map(|usual| NodePort { usual, bound: usual + offset }))
+            .collect(),
+        Door::Own(..) => Vec::new(),
+    }
+}
+
+/// A redirect to the same host names one of the [`client_ports`], unless the client has come to `front_port` of a
+/// trusted proxy.
 pub fn location(
     to: &Redirect,
     hit: &Hit,
     asked: &Asked,
-    (door, of_node): (&Door, &[NodePort]),
+    ports: &[NodePort],
     front_port: Option<u16>,
 ) -> String {
     let usual = |scheme: &str| if scheme == "https" { HTTPS } else { HTTP };
     let (scheme, host) =
         (to.scheme.unwrap_or(asked.scheme), to.host.as_deref().unwrap_or(&asked.host.name));
     let listed = to.port.or(to.scheme.map(usual)).or(front_port).unwrap_or(hit.listener.port);
-    let port = if to.host.is_none() && front_port.is_none() && matches!(door, Door::Node(_)) {
-        NodePort::bound_for(of_node, listed)
+    let port = if to.host.is_none() && front_port.is_none() {
+        NodePort::bound_for(ports, listed)
     } else {
         listed
     };
@@ -176,4 +190,19 @@ fn mirror(forwarder: Arc<Forwarder>, to: Arc<Reach>, call: &Call) {
             _ = tokio::time::timeout(MIRROR_TIMEOUT, exchange) => {}
         }
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_of_a_substitute_port_is_sent_to_the_substitute_for_https() {
+        for (listener, machine_port, expected) in
+            [(80, Some(8080), 8443), (80, Some(80), 443), (80, None, 443), (8080, Some(8080), 443)]
+        {
+            let ports = client_ports(&Door::Own("uid".into(), listener), &[], machine_port);
+            assert_eq!(NodePort::bound_for(&ports, HTTPS), expected, "{listener} {machine_port:?}");
+        }
+    }
 }
