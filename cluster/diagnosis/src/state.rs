@@ -27,8 +27,8 @@ type ByName = BTreeMap<String, Arc<Value>>;
 pub struct State {
     /// The only namespace that was read, if not all were.
     pub namespace: Option<String>,
-    /// By kind and namespace.
-    objects: BTreeMap<Kind, BTreeMap<String, ByName>>,
+    /// By kind and namespace. Clones share the names of a namespace until it changes.
+    objects: BTreeMap<Kind, BTreeMap<String, Arc<ByName>>>,
     /// The kinds that could not be read, with the reason.
     unread: BTreeMap<Kind, String>,
     pub evidence: Evidence,
@@ -74,13 +74,13 @@ impl State {
         trim(kind, &mut object);
         let namespaces = self.objects.entry(kind).or_default();
         let names = namespaces.entry(namespace(&object).to_owned()).or_default();
-        names.insert(name(&object).to_owned(), Arc::new(object));
+        Arc::make_mut(names).insert(name(&object).to_owned(), Arc::new(object));
     }
 
     pub fn remove(&mut self, kind: Kind, object: &Value) {
         let Some(namespaces) = self.objects.get_mut(&kind) else { return };
         let Some(names) = namespaces.get_mut(namespace(object)) else { return };
-        names.remove(name(object));
+        Arc::make_mut(names).remove(name(object));
         if names.is_empty() {
             namespaces.remove(namespace(object));
         }
@@ -99,7 +99,7 @@ impl State {
     /// In the order of namespaces and names.
     pub fn all(&self, kind: Kind) -> impl Iterator<Item = &Value> {
         let namespaces = self.objects.get(&kind).into_iter().flat_map(BTreeMap::values);
-        namespaces.flat_map(BTreeMap::values).map(|object| &**object)
+        namespaces.flat_map(|names| names.values()).map(|object| &**object)
     }
 
     pub fn within<'a>(
@@ -108,7 +108,7 @@ impl State {
         namespace: &str,
     ) -> impl Iterator<Item = &'a Value> + use<'a> {
         let names = self.objects.get(&kind).and_then(|namespaces| namespaces.get(namespace));
-        names.into_iter().flat_map(BTreeMap::values).map(|object| &**object)
+        names.into_iter().flat_map(|names| names.values()).map(|object| &**object)
     }
 
     pub fn get(&self, kind: Kind, namespace: &str, name: &str) -> Option<&Value> {
