@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use diagnosis::read::{Error, JSON, Source};
 use http::Method;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -69,9 +70,9 @@ impl Api {
         self.get_as(path, JSON).await
     }
 
-    pub async fn get_as(&self, path: &str, accept: &str) -> Result<Value, Error> {
+    pub async fn get_as<T: DeserializeOwned + Send + 'static>(&self, path: &str, accept: &str) -> Result<T, Error> {
         let text = self.text(path, accept).await?;
-        let parsed = base::task::spawn_blocking(move || serde_json::from_str::<Value>(&text));
+        let parsed = base::task::spawn_blocking(move || serde_json::from_str::<T>(&text));
         parsed.await.map_err(failed)?.map_err(failed)
     }
 

@@ -1,6 +1,7 @@
 //! The tasks that read from the cluster while a page is open. Objects are watched, and the rest is asked for.
 
 mod objects;
+mod parse;
 mod reach;
 mod samples;
 mod session;

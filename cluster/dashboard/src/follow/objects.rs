@@ -6,11 +6,10 @@ use std::time::{Duration, Instant};
 use diagnosis::fields::{encode, text};
 use diagnosis::read::{Error, JSON, METADATA_LIST};
 use diagnosis::{Kind, State};
-use serde::Deserialize;
-use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
+use super::parse::{Event, Object, Page};
 use crate::cluster::failed;
 use crate::shared::Shared;
 
@@ -22,12 +21,6 @@ const RETRY: Duration = Duration::from_millis(500);
 const REFUSED_RETRY: Duration = Duration::from_secs(10);
 /// Time for which a kind keeps its objects while its lists fail. The link notices a lost server sooner.
 const MAX_STALE: Duration = Duration::from_secs(6);
-
-#[derive(Deserialize)]
-struct Event {
-    r#type: String,
-    object: Value,
-}
 
 struct Collection {
     shared: Arc<Shared>,
@@ -90,14 +83,12 @@ impl Collection {
         let mut token = String::new();
         for _ in 0..MAX_PAGES {
             let path = format!("{}?limit={PAGE}{selector}&continue={token}", self.path);
-            let mut page = self.shared.api.get_as(&path, accept).await?;
-            if let Some(items) = page.get_mut("items").and_then(Value::as_array_mut) {
-                objects.append(items);
-            }
-            token = encode(text(&page, "/metadata/continue"));
+            let page: Page = self.shared.api.get_as(&path, accept).await?;
+            objects.extend(page.items.into_iter().flatten().map(|Object(object)| object));
+            token = encode(text(&page.metadata, "/continue"));
             if token.is_empty() {
                 self.shared.update(|facts| facts.state.replace(self.kind, objects));
-                return Ok(text(&page, "/metadata/resourceVersion").to_owned());
+                return Ok(text(&page.metadata, "/resourceVersion").to_owned());
             }
         }
         Err(Error::Refused {
@@ -129,7 +120,7 @@ impl Collection {
             let Some(end) = buffer.iter().rposition(|byte| *byte == b'\n') else { continue };
             for event in serde_json::Deserializer::from_slice(&buffer[..end]).into_iter::<Event>() {
                 let event = event.map_err(failed)?;
-                text(&event.object, "/metadata/resourceVersion").clone_into(version);
+                text(&event.object.0, "/metadata/resourceVersion").clone_into(version);
                 self.apply(event)?;
             }
             buffer.drain(..=end);
@@ -138,7 +129,7 @@ impl Collection {
     }
 
     fn apply(&self, event: Event) -> Result<(), Error> {
-        let object = event.object;
+        let Object(object) = event.object;
         match event.r#type.as_str() {
             "ADDED" | "MODIFIED" => {
                 self.shared.update(|facts| facts.state.insert(self.kind, object))
