@@ -29,7 +29,7 @@ const VIEWS = [
   { name: "store", title: "Store", content: storeView, panel: undefined },
 ];
 
-/** What has cut the page off from the cluster, if anything has. */
+/** The fault that cuts the page off from the cluster, if there is one. */
 function outage() {
   if (stream.state === "unauthorized") {
     return {

@@ -1,4 +1,4 @@
-//! What the tasks that follow the cluster share with the page's requests.
+//! State shared between the tasks that follow the cluster and the page's requests.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -41,7 +41,7 @@ pub struct Facts {
     pub disks: HashMap<String, Vec<Value>>,
 }
 
-/// What this run has seen, which the cluster does not keep.
+/// Observations of this run, which the cluster does not keep.
 #[derive(Default)]
 pub struct Past {
     pub series: Series,

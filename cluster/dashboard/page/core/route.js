@@ -24,7 +24,7 @@ export const addressOf = (view, choices) => `#/${view}${queryOf(choices)}`;
 /** @param {Choices} changed */
 export const addressWith = (changed) => addressOf(route.view, { ...route.choices, ...changed });
 
-/** @param {string | undefined} open What the side panel is to show. */
+/** @param {string | undefined} open The subject of the side panel. */
 export function addressOpening(open) {
   const { namespace, search, only } = route.choices;
   return addressOf(route.view, { namespace, search, only, open });

@@ -1,4 +1,4 @@
-// What reloads and further tabs need. In a browser that forbids storage, a page works until it is reloaded.
+// Storage for reloads and further tabs. In a browser that forbids storage, a page works until it is reloaded.
 
 /** @param {"token" | "theme"} name */
 export function recall(name) {

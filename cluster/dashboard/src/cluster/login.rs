@@ -21,7 +21,7 @@ pub struct Login {
     pub is_pinned: bool,
     /// For every request.
     pub headers: HeaderMap,
-    /// What a plug-in has issued.
+    /// The credential from a plug-in.
     pub issued: Option<Credential>,
 }
 
