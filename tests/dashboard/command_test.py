@@ -122,8 +122,9 @@ class Guards(unittest.TestCase):
         with self.page.open(f"/api/logs?id={detail['pods'][0]['id']}") as log:
             self.assertRegex(log.readline(), rb"Z is \*\*\*\n")
         plan = self.page.ask("/api/plan", {"change": number})
-        outcome = self.page.ask("/api/undo", {"ticket": plan["ticket"]})
-        self.assertEqual(outcome["faults"], [])
+        with self.page.open("/api/undo", {"ticket": plan["ticket"]}) as response:
+            outcome, *progress = map(json.loads, response)
+        self.assertEqual(progress[-1]["state"], "done")
         self.assertRegex(outcome["command"], r"^coracle undo \d+ --kubeconfig ")
         self.assertEqual(base64.b64decode(self.shop.get("secret vault")["data"]["WORD"]).decode(), f"{PASSWORD}-1")
         self.assertEqual(self.page.status("/api/undo", {"ticket": plan["ticket"]}), 409)

@@ -75,6 +75,24 @@ class Page(unittest.TestCase):
         until("the API's return", lambda: self.shop.visit("/api") == "200")
         self.tab.shows(".verdict", "No problems")
 
+    def test_an_undo_is_done_only_once_its_workload_is_ready(self) -> None:
+        # This pod adds no network interface.
+        overrides = json.dumps({"spec": {"hostNetwork": True, "terminationGracePeriodSeconds": 0}})
+        self.shop.kubectl("run idle --image=coracle/hello:1 --overrides", overrides, "--command", "--", "sleep", "999")
+        self.shop.kubectl("wait pod/idle --for=condition=Ready")
+        self.shop.kubectl("delete pod idle")
+        self.addCleanup(self.shop.kubectl, "delete pod idle")
+        self.shop.kubectl("cordon -l kubernetes.io/os")
+        self.addCleanup(self.shop.kubectl, "uncordon -l kubernetes.io/os")
+        self.tab.open(f"{self.dashboard.origin}#/timeline?search=idle")
+        self.click(".change", "deleted")
+        self.click("#undo-change")
+        self.click("#confirm")
+        self.tab.shows("dialog", "^Written, and waiting.*waiting for 1 of 1 workload.*idle")
+        self.shop.kubectl("uncordon -l kubernetes.io/os")
+        self.tab.shows("dialog", "^Undone.*1 workload ready")
+        self.assertEqual(self.shop.get("pod idle")["status"]["phase"], "Running")
+
     def test_going_back_performs_only_the_plan_that_was_read(self) -> None:
         self.shop.kubectl("-n shop create configmap paint --from-literal=colour=red")
         self.set_colour("paint", "green")

@@ -10,7 +10,7 @@
 // | GET /api/logs?id=POD&container=NAME[&previous=true][&since=TIME] | text that follows the log; each line begins with its time and a space |
 // | GET /api/changes[?namespace=NAME][&before=NUMBER][&change=NUMBER] | `Changes` |
 // | POST /api/plan with a `Target` | `Proposal` |
-// | POST /api/undo with a `Confirmation` | `Outcome` |
+// | POST /api/undo with a `Confirmation` | a line of `Outcome`, and lines of `Progress` for as long as the state is "waiting" |
 //
 // Any other status than 200 comes with a `Refusal`.
 
@@ -278,11 +278,16 @@ export interface Confirmation {
   ticket: string;
 }
 
-export interface Outcome {
+export interface Progress {
+  /** With "incomplete", some writes have failed. The other states are those of the wait for the workloads. */
+  state: "incomplete" | "waiting" | "done" | "unready" | "unconfirmed";
+  /** A line for each fault, or the object that is awaited. */
+  message: string;
+}
+
+export interface Outcome extends Progress {
   steps: Step[];
   warnings: string[];
-  /** What was left undone. Empty after a success. */
-  faults: string[];
   /** The command that takes the undo back. */
   command: string | null;
 }

@@ -22,3 +22,4 @@ pub use plan::{Consent, Data, Verdict, restore};
 pub use proposal::{Outcome, Outdated, Proposal};
 pub use text::{notes, reach, sentence};
 pub use undo::{Arguments as UndoArguments, run as undo};
+pub use wait::{Observer, Readiness};

@@ -181,6 +181,17 @@ impl Course<'_> {
         if self.consent.no_wait || self.consent.dry_run {
             return Ok(());
         }
+        self.readiness(ask, options, plan, &mut wait::printer())?.report()
+    }
+
+    /// Waits for the workloads of a performed plan. `options` must not ask for writes.
+    pub fn readiness(
+        &self,
+        ask: Ask<'_>,
+        options: Options,
+        plan: &Plan,
+        observe: wait::Observer<'_>,
+    ) -> anyhow::Result<wait::Readiness> {
         let begun = Instant::now();
         self.connection.end_requests_in(self.consent.timeout.saturating_add(READ_GRACE));
         let replan = || {
@@ -188,7 +199,7 @@ impl Course<'_> {
             let rest = Course { consent: Consent { timeout, ..self.consent }, ..*self };
             rest.settled(ask, options, plan.change.as_ref().map(|change| change.id))
         };
-        wait::until_ready(self.connection, plan, &replan, self.consent.timeout)
+        wait::until_ready(self.connection, plan, &replan, self.consent.timeout, observe)
     }
 
     /// Asks until the server waits for nothing. Writes can be repeated, so they outlast a server's failure.

@@ -1,4 +1,4 @@
-//! An undo in two calls, for a caller that shows the plan and asks the user by itself.
+//! An undo in separate calls, for a caller that shows the plan and asks the user by itself.
 
 use std::time::Duration;
 
@@ -6,11 +6,12 @@ use anyhow::ensure;
 use apiserver::history::api::{Moment, Options, Plan, Undo};
 use serde_json::{Value, json};
 
-use crate::connection::{Connection, path};
+use crate::connection::{Connection, Error, path};
 use crate::plan::{Consent, Course, Verdict, faults, keep_losses};
 use crate::plan_text::{title, way_past_successors};
 use crate::text::Colours;
 use crate::undo::{check_namespace, explain_earlier_release};
+use crate::wait::{Observer, Readiness};
 
 /// As the default of `coracle undo --timeout`.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -70,7 +71,7 @@ impl Proposal {
     }
 
     /// Fails with [`Outdated`] unless the same request still has the same effects. Does not wait for the workloads.
-    pub fn perform(self, connection: &Connection) -> anyhow::Result<Outcome> {
+    pub fn perform(&self, connection: &Connection) -> anyhow::Result<Outcome> {
         let options = self.undo.options;
         ensure!(self.verdict() == Verdict::Ready, "this plan cannot be performed");
         if effects(&self.ask(connection, options)?) != effects(&self.plan) {
@@ -81,22 +82,37 @@ impl Proposal {
         Ok(Outcome { faults: faults(&plan, options.force), plan })
     }
 
+    /// Waits as `coracle undo` does after its writes.
+    pub fn wait(
+        &self,
+        connection: &Connection,
+        observe: Observer<'_>,
+    ) -> anyhow::Result<Readiness> {
+        let send = |options: Options, _: Option<i64>| self.send(connection, options);
+        self.course(connection).readiness(&send, self.undo.options, &self.plan, observe)
+    }
+
     fn ask(&self, connection: &Connection, options: Options) -> anyhow::Result<Plan> {
+        let send = |options: Options, _: Option<i64>| self.send(connection, options);
+        self.course(connection).settled(&send, options, None)
+    }
+
+    fn course<'a>(&self, connection: &'a Connection) -> Course<'a> {
         let consent = Consent {
             dry_run: false,
-            force: options.force,
+            force: self.undo.options.force,
             yes: true,
-            no_wait: true,
+            no_wait: false,
             timeout: TIMEOUT,
         };
-        let course = Course { consent, connection, is_json: false, colours: Colours::default() };
+        Course { consent, connection, is_json: false, colours: Colours::default() }
+    }
+
+    fn send(&self, connection: &Connection, options: Options) -> Result<Plan, Error> {
         let path = path(&self.namespace, "undos", &[]);
-        let send = |options: Options, _: Option<i64>| {
-            let asked = connection.post(&path, &Undo { options, ..self.undo.clone() });
-            let given = Some(self.namespace.as_str()).filter(|name| !name.is_empty());
-            check_namespace(asked.map_err(explain_earlier_release), given)
-        };
-        course.settled(&send, options, None)
+        let asked = connection.post(&path, &Undo { options, ..self.undo.clone() });
+        let given = Some(self.namespace.as_str()).filter(|name| !name.is_empty());
+        check_namespace(asked.map_err(explain_earlier_release), given)
     }
 }
 

@@ -28,19 +28,47 @@ const CLAIMS: &str = "persistentvolumeclaims";
 
 type Pending<'a> = Vec<(&'a Object, Unready)>;
 
+/// Gets a line of progress after each round. An error ends the wait.
+pub type Observer<'a> = &'a mut dyn FnMut(String) -> anyhow::Result<()>;
+
+/// The end of a wait. A tally reads `2 workloads`, and the faults have a line for each.
+pub enum Readiness {
+    NothingAwaited,
+    Ready { tally: String },
+    Unattended { faults: String },
+    Late { tally: String, faults: String },
+}
+
+impl Readiness {
+    /// Prints the end of a command's wait, and fails if it was late.
+    pub(crate) fn report(self) -> anyhow::Result<()> {
+        match self {
+            Self::NothingAwaited => {}
+            Self::Ready { tally } => eprintln!("{tally} ready"),
+            Self::Unattended { faults } => eprintln!(
+                "warning: this cluster seems to run no controller or scheduler for\n{faults}"
+            ),
+            Self::Late { tally, faults } => bail!(
+                "the objects are written, but {tally} did not become ready in time; --timeout waits longer, and --no-wait not at all\n{faults}"
+            ),
+        }
+        Ok(())
+    }
+}
+
 /// `replan` asks for the same plan again.
 pub(crate) fn until_ready(
     connection: &Connection,
     plan: &Plan,
     replan: &dyn Fn() -> anyhow::Result<Plan>,
     timeout: Duration,
-) -> anyhow::Result<()> {
+    observe: Observer<'_>,
+) -> anyhow::Result<Readiness> {
     let begun = Instant::now();
     let is_contested = contested_steps(plan).into_values().flatten().any(is_written);
     let unread =
         || Unready { reason: "there was no time to look at it".to_owned(), ..Unready::default() };
     let mut pending: Vec<_> = plan.awaited.iter().map(|it| (it, unread())).collect();
-    let mut progress = Progress { line: String::new(), since: begun };
     let mut replanned = begun;
     loop {
         pending =
@@ -55,32 +83,25 @@ pub(crate) fn until_ready(
             replanned = Instant::now();
         }
         match pending.first() {
-            None if is_over => break,
-            None => progress.show("watching whether a controller repeats the change".to_owned()),
+            None if is_over && plan.awaited.is_empty() => return Ok(Readiness::NothingAwaited),
+            None if is_over => return Ok(Readiness::Ready { tally: tally(&plan.awaited) }),
+            None => observe("watching whether a controller repeats the change".to_owned())?,
             Some(_) if is_unattended => {
-                let workloads = faults(connection, &pending);
-                eprintln!(
-                    "warning: this cluster seems to run no controller or scheduler for\n{workloads}"
-                );
-                return Ok(());
+                return Ok(Readiness::Unattended { faults: faults(connection, &pending) });
             }
-            Some(_) if is_over => bail!(
-                "the objects are written, but {} did not become ready in time; --timeout waits longer, and --no-wait not at all\n{}",
-                tally(pending.iter().map(|(object, _)| *object)),
-                faults(connection, &pending)
-            ),
+            Some(_) if is_over => {
+                return Ok(Readiness::Late {
+                    tally: tally(pending.iter().map(|(object, _)| *object)),
+                    faults: faults(connection, &pending),
+                });
+            }
             Some((object, Unready { reason, .. })) => {
                 let all = tally(&plan.awaited);
-                progress
-                    .show(format!("waiting for {} of {all}; {object}: {reason}", pending.len()));
+                observe(format!("waiting for {} of {all}; {object}: {reason}", pending.len()))?;
             }
         }
         std::thread::sleep(PAUSE);
     }
-    if !plan.awaited.is_empty() {
-        eprintln!("{} ready", tally(&plan.awaited));
-    }
-    Ok(())
 }
 
 fn tally<'a>(awaited: impl IntoIterator<Item = &'a Object>) -> String {
@@ -120,17 +141,17 @@ fn still_pending<'a>(
     unready
 }
 
-struct Progress {
-    line: String,
-    since: Instant,
-}
-
-impl Progress {
-    fn show(&mut self, line: String) {
-        if line != self.line && self.since.elapsed() >= PROGRESS_INTERVAL {
+/// The observer of a command, which prints the lines that differ.
+pub(crate) fn printer() -> impl FnMut(String) -> anyhow::Result<()> {
+    let mut printed = String::new();
+    let mut since = Instant::now();
+    move |line: String| {
+        if line != printed && since.elapsed() >= PROGRESS_INTERVAL {
             eprintln!("{}", printable(&line));
-            *self = Self { line, since: Instant::now() };
+            printed = line;
+            since = Instant::now();
         }
+        Ok(())
     }
 }
 

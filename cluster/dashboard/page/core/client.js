@@ -64,25 +64,31 @@ export async function get(path, signal) {
   return (await request(path, { signal })).json();
 }
 
+/** @param {object} body */
+export const posting = (body) => ({
+  method: "POST",
+  headers: { "Content-Type": "application/json" },
+  body: JSON.stringify(body),
+});
+
 /**
  * @param {string} path
  * @param {object} body
  */
 export async function post(path, body) {
-  const headers = { "Content-Type": "application/json" };
-  return (await request(path, { method: "POST", headers, body: JSON.stringify(body) })).json();
+  return (await request(path, posting(body))).json();
 }
 
 /**
  * Yields the whole lines of each piece that arrives, and none when the response begins.
  *
  * @param {string} path
- * @param {AbortSignal} signal
+ * @param {RequestInit} options
  * @param {number} maxLength Longer lines are cut.
  * @returns {AsyncGenerator<string[]>}
  */
-export async function* streamLines(path, signal, maxLength = Infinity) {
-  const { body } = await request(path, { signal });
+export async function* streamLines(path, options, maxLength = Infinity) {
+  const { body } = await request(path, options);
   if (!body) return;
   yield [];
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();

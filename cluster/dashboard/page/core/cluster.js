@@ -37,7 +37,7 @@ async function readUpdates(signal) {
   const silence = new AbortController();
   const startTimer = () => setTimeout(() => silence.abort(), SILENCE_TIMEOUT_MS);
   let timer = startTimer();
-  for await (const lines of streamLines("state", AbortSignal.any([signal, silence.signal]))) {
+  for await (const lines of streamLines("state", { signal: AbortSignal.any([signal, silence.signal]) })) {
     clearTimeout(timer);
     timer = startTimer();
     for (const line of lines) apply(JSON.parse(line));

@@ -56,7 +56,7 @@ const followedLog = whileShown((/** @type {Source} */ source, signal) => {
     const known = { ...last };
     for await (const lines of streamLines(
       `logs${queryOf({ ...source, since: known.time })}`,
-      attempt,
+      { signal: attempt },
       MAX_LINE_LENGTH,
     )) {
       if (state.error) redraw();

@@ -4,13 +4,14 @@
 import { differences } from "../../../page-parts/differences.js";
 import { button, byId, element } from "../../../page-parts/dom.js";
 import { counted } from "../../../page-parts/text.js";
-import { messageOf, post, Refused } from "../core/client.js";
+import { messageOf, post, posting, Refused, streamLines } from "../core/client.js";
 import { cluster } from "../core/cluster.js";
 import { clock, objectText, withLocalTimes } from "../core/format.js";
+import { patchChildren } from "../core/patch.js";
 import { command, warning } from "./widgets.js";
 
 /** @import { Child } from "../../../page-parts/dom.js" */
-/** @import { Outcome, Proposal, Step, Target } from "../api.d.ts" */
+/** @import { Outcome, Progress, Proposal, Step, Target } from "../api.d.ts" */
 
 const TONES = { restore: "ready", revert: "starting", delete: "broken", keep: "finished", skip: "finished" };
 const VERDICTS = {
@@ -18,6 +19,13 @@ const VERDICTS = {
   needsForce: "This plan has conflicts or loses data, so it has to be forced.",
   impossible: "This plan cannot be performed.",
   nothingToDo: "There is nothing to undo.",
+};
+const TITLES = {
+  incomplete: "The undo is incomplete",
+  waiting: "Written, and waiting for readiness…",
+  done: "Undone",
+  unready: "Written, but not ready",
+  unconfirmed: "Written, but the undo may not have held",
 };
 const SUGGESTED_MINUTES = 10;
 
@@ -128,11 +136,12 @@ export async function proposeUndo(target, notice) {
 }
 
 /** @param {Outcome} outcome */
-function showOutcome({ steps, warnings, faults, command: wayBack }) {
+function showOutcome({ state, steps, warnings, command: wayBack }) {
   const result = (/** @type {Step} */ step) =>
     isWrite(step) && element("span", "muted", step.done ? "done" : "not done");
-  show(faults.length > 0 ? "The undo is incomplete" : "Undone", [
-    ...[...faults, ...warnings].map(warning),
+  return show(TITLES[state], [
+    element("div", { id: "progress", class: "stack", role: "status" }),
+    ...warnings.map(warning),
     element(
       "ul",
       "rows",
@@ -142,18 +151,38 @@ function showOutcome({ steps, warnings, faults, command: wayBack }) {
   ]);
 }
 
+/** @param {Progress} progress */
+function showProgress({ state, message }) {
+  const isFault = state !== "waiting" && state !== "done";
+  const lines = message.split("\n").filter(Boolean);
+  const paragraphs = lines.map((line) => (isFault ? warning(line) : element("p", "muted", line)));
+  byId("undo-title").textContent = TITLES[state];
+  patchChildren(byId("progress"), paragraphs);
+}
+
 /**
- * The outcome is shown even if the dialog was closed in the meantime.
+ * The outcome of the writes is shown even if the dialog was closed in the meantime. Closing it then ends the wait.
  *
  * @param {Target} target
  * @param {string} ticket
  */
 async function perform(target, ticket) {
   show("Undoing…", [element("p", "muted", "The undo goes on if you close this dialog.")]);
+  const request = new AbortController();
+  /** @type {(() => boolean) | undefined} */
+  let isShown;
   try {
-    showOutcome(await post("undo", { ticket }));
+    for await (const lines of streamLines("undo", { ...posting({ ticket }), signal: request.signal })) {
+      for (const update of lines.map((line) => JSON.parse(line))) {
+        isShown ??= showOutcome(update);
+        if (!isShown()) return request.abort();
+        showProgress(update);
+      }
+    }
   } catch (error) {
-    if (!(error instanceof Refused)) {
+    if (isShown) {
+      if (isShown()) showProgress({ state: "unconfirmed", message: messageOf(error) });
+    } else if (!(error instanceof Refused)) {
       show("The outcome is unknown", [
         warning("The connection was lost during the undo. The timeline shows what was done."),
       ]);

@@ -70,7 +70,11 @@ impl Api {
         self.get_as(path, JSON).await
     }
 
-    pub async fn get_as<T: DeserializeOwned + Send + 'static>(&self, path: &str, accept: &str) -> Result<T, Error> {
+    pub async fn get_as<T: DeserializeOwned + Send + 'static>(
+        &self,
+        path: &str,
+        accept: &str,
+    ) -> Result<T, Error> {
         let text = self.text(path, accept).await?;
         let parsed = base::task::spawn_blocking(move || serde_json::from_str::<T>(&text));
         parsed.await.map_err(failed)?.map_err(failed)

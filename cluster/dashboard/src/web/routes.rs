@@ -17,6 +17,7 @@ use http_server::{Limits, Security};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::guard::{Guard, protect};
@@ -27,6 +28,7 @@ use crate::view::{self, id};
 use crate::{assets, follow};
 
 const LIMITS: Limits = Limits { connections: 128, head_bytes: 64 << 10, ..Limits::DEFAULT };
+const JSON_LINES: &str = "application/x-ndjson";
 const MAX_BODY_BYTES: usize = 4096;
 /// Time for which a detail waits for the first picture.
 const PICTURE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -81,7 +83,9 @@ async fn route(site: &Site, request: Request) -> Result<Response, Refusal> {
             follow::changes(&shared.api, &namespace, parameters.selection()).await?
         }
         ("POST", "/api/plan") => tickets.plan(shared, read(body).await?).await?,
-        ("POST", "/api/undo") => tickets.perform(shared, read(body).await?).await?,
+        ("POST", "/api/undo") => {
+            return Ok(json_lines(tickets.perform(shared, read(body).await?).await?));
+        }
         _ => return Err(Refusal::new(StatusCode::NOT_FOUND, "the dashboard has no such request")),
     };
     Ok(Json(answer).into_response())
@@ -129,7 +133,15 @@ fn updates(shared: &Shared) -> Response {
         let line = viewer.update().await?;
         Some((Ok::<_, Infallible>(line), viewer))
     });
-    ([(CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(lines)).into_response()
+    ([(CONTENT_TYPE, JSON_LINES)], Body::from_stream(lines)).into_response()
+}
+
+fn json_lines(values: mpsc::Receiver<serde_json::Value>) -> Response {
+    let lines = stream::unfold(values, |mut values| async move {
+        let value = values.recv().await?;
+        Some((Ok::<_, Infallible>(format!("{value}\n")), values))
+    });
+    ([(CONTENT_TYPE, JSON_LINES)], Body::from_stream(lines)).into_response()
 }
 
 async fn detail(shared: &Shared, object: &Reference) -> Result<serde_json::Value, Refusal> {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use anyhow::Context;
 use apiserver::history::api::{Moment, Undo};
 use base::task::spawn_blocking;
-use history::{Connection, Proposal, Verdict};
+use history::{Connection, Outcome, Proposal, Readiness, Verdict};
 use http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, mpsc};
 
 use super::guard::secret;
 use super::refusal::Refusal;
@@ -69,12 +69,12 @@ impl Tickets {
         Ok(shown)
     }
 
-    /// The undo runs to its end even if the page is closed.
+    /// Returns the outcome, and then its updates. The writes go on if the page is closed, but the wait does not.
     pub async fn perform(
         &self,
         shared: &Arc<Shared>,
         confirmation: Confirmation,
-    ) -> Result<Value, Refusal> {
+    ) -> Result<mpsc::Receiver<Value>, Refusal> {
         let mut open = self.0.lock().await;
         let place = open.iter().position(|(ticket, _)| *ticket == confirmation.ticket);
         let Some((_, proposal)) = place.and_then(|place| open.remove(place)) else {
@@ -88,17 +88,58 @@ impl Tickets {
         if !proposal.namespace().is_empty() {
             flags = format!("-n {} {flags}", local::quote(proposal.namespace()));
         }
+        let connection = Connection::over(Box::new(shared.api.clone()));
         let shared = shared.clone();
         let performed = spawn_blocking(move || {
             let _turn = shared.undoing.blocking_lock();
-            proposal.perform(&Connection::over(Box::new(shared.api.clone())))
+            let outcome = proposal.perform(&connection);
+            outcome.map(|outcome| Performed { connection, proposal, outcome })
         });
-        let outcome = performed.await.context("the undo has failed, and a part may be done")??;
-        let plan = &outcome.plan;
+        let performed =
+            performed.await.context("the undo has failed, and a part may be done")??;
+        let (page, updates) = mpsc::channel(1);
+        // The task fails only if the page has gone, which also ends it.
+        drop(spawn_blocking(move || performed.report(&flags, &page)));
+        Ok(updates)
+    }
+}
+
+struct Performed {
+    connection: Connection,
+    proposal: Proposal,
+    outcome: Outcome,
+}
+
+impl Performed {
+    fn report(&self, flags: &str, page: &mpsc::Sender<Value>) -> anyhow::Result<()> {
+        let send = |update: Value| page.blocking_send(update).context("the page has gone");
+        let Outcome { plan, faults } = &self.outcome;
         // In another cluster, the same number is another change.
         let command = plan.id.map(|id| format!("coracle undo {id} {flags}").trim_end().to_owned());
-        Ok(
-            json!({"steps": view::steps(&plan.steps), "warnings": plan.warnings, "faults": outcome.faults, "command": command}),
-        )
+        let state = if faults.is_empty() { "waiting" } else { "incomplete" };
+        send(json!({
+            "steps": view::steps(&plan.steps), "warnings": plan.warnings, "command": command,
+            "state": state, "message": faults.join("\n"),
+        }))?;
+        if !faults.is_empty() {
+            return Ok(());
+        }
+        let mut observe = |line: String| send(json!({"state": "waiting", "message": line}));
+        send(ending(self.proposal.wait(&self.connection, &mut observe)))
     }
+}
+
+fn ending(waited: anyhow::Result<Readiness>) -> Value {
+    let (state, message) = match waited {
+        Ok(Readiness::NothingAwaited) => ("done", String::new()),
+        Ok(Readiness::Ready { tally }) => ("done", format!("{tally} ready")),
+        Ok(Readiness::Unattended { faults }) => {
+            ("unready", format!("This cluster seems to run no controller or scheduler.\n{faults}"))
+        }
+        Ok(Readiness::Late { tally, faults }) => {
+            ("unready", format!("{tally} did not become ready in time.\n{faults}"))
+        }
+        Err(error) => ("unconfirmed", format!("{error:#}")),
+    };
+    json!({"state": state, "message": message})
 }
