@@ -1,4 +1,4 @@
-//! What a pod's log and settings tell of the servers that it calls.
+//! Clues in a pod's log and settings to the servers that it calls.
 //!
 //! Programs report failures only as text, and this module alone translates it. A clue is never a problem by itself:
 //! a rule checks it against the objects.
@@ -11,7 +11,7 @@ use crate::words::between;
 
 /// Addresses of one pod that are followed.
 const MAX_ADDRESSES: usize = 32;
-/// What resolvers print in front of a name that they have not found, in lower case.
+/// The words that resolvers print in front of a name that they have not found, in lower case.
 const BEFORE_UNKNOWN_HOST: [&str; 12] = [
     "bad address ",
     ": lookup ",

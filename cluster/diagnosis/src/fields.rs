@@ -4,19 +4,20 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 pub use local::kubernetes::{elements, text};
+pub use objects::condition::find as condition;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 pub fn name(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
+    objects::fields::text(object, "metadata.name")
 }
 
 pub fn namespace(object: &Value) -> &str {
-    object["metadata"]["namespace"].as_str().unwrap_or_default()
+    objects::fields::text(object, "metadata.namespace")
 }
 
 pub fn uid(object: &Value) -> &str {
-    object["metadata"]["uid"].as_str().unwrap_or_default()
+    objects::fields::text(object, "metadata.uid")
 }
 
 /// True for the namespaces of the cluster's own objects.
@@ -32,13 +33,7 @@ pub fn encode(text: &str) -> String {
 
 /// `namespace/name`.
 pub fn full_name(object: &Value) -> String {
-    format!("{}/{}", text(object, "/metadata/namespace"), text(object, "/metadata/name"))
-}
-
-/// Null if the object has none of that type.
-pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
-    let mut all = elements(&object["status"]["conditions"]).iter();
-    all.find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)
+    format!("{}/{}", namespace(object), name(object))
 }
 
 /// Time since the stamp at a JSON pointer; zero if that is in the future.

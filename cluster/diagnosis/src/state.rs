@@ -1,4 +1,4 @@
-//! What is known of a cluster at one time.
+//! The known facts of a cluster at one time.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Certificates, backups and the history: what is missed only on the day when it is needed.
+//! Certificates, backups and the history, whose faults go unnoticed until they are needed.
 
 use std::time::Duration;
 

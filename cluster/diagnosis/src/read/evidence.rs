@@ -29,7 +29,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 const SOCKETS: &str = "the ports on which pods listen";
 const LOGS: &str = "some pods' logs and keys";
 
-/// What cannot be fetched is listed in [`Evidence::unchecked`].
+/// Facts that cannot be fetched are listed in [`Evidence::unchecked`].
 pub fn evidence(source: &dyn Source, state: &State, now: Timestamp) -> Evidence {
     let mut evidence = Evidence::default();
     let scope = state

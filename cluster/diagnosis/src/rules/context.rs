@@ -1,4 +1,4 @@
-//! What all rules share: the state with its indexes, the time, and the ways to make a finding.
+//! The context of all rules: the state with its indexes, the time, and the ways to make a finding.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;

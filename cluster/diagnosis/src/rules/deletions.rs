@@ -101,7 +101,7 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
     }
 }
 
-/// What holds a namespace. Its controller takes a while to notice that the last pods have gone.
+/// The obstacles to a namespace's deletion. Its controller takes a while to notice that the last pods have gone.
 fn remains(context: &Context, namespace: &Value) -> Option<String> {
     let foreign: Vec<_> =
         strings(&namespace["spec"]["finalizers"]).filter(|it| *it != "kubernetes").collect();

@@ -161,7 +161,7 @@ fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let latest = changes
         .find(|it| is_about(it, &subject) || secrets.iter().any(|secret| is_about(it, secret)))?;
     let is_current = latest.time.parse::<Timestamp>().ok()?.as_second() <= warned.as_second();
-    // What was absent may have come within the same second.
+    // An absent object may have come within the same second.
     let is_of_absence =
         ["not exist", "not found", "is missing"].iter().any(|it| message.contains(it));
     (is_current && !is_of_absence)

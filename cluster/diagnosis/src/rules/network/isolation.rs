@@ -32,7 +32,7 @@ fn blamed(context: &Context, policy: &Value, reason: &str, message: &str) -> Fin
     finding.suspecting_kinds(&["NetworkPolicy", "Namespace"]).shown(shown)
 }
 
-/// What a policy allows, in words.
+/// The traffic that a policy allows, in words.
 fn allowance(policy: &Value, direction: Direction) -> String {
     let peer = |peer: &Value| {
         let parts = [("podSelector", "pods"), ("namespaceSelector", "namespaces")]

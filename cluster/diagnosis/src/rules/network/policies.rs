@@ -1,4 +1,6 @@
-//! Which NetworkPolicy forbids a connection. Where the state does not tell, the connection counts as allowed.
+//! The NetworkPolicy that forbids a connection. Where the state does not tell, the connection counts as allowed.
+//!
+//! The proxy compiles policies into addresses, which name no policy to blame. The two share the code for selectors.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! Whether a Service's port leads to a socket.
+//! Ports of Services that lead to no socket.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const EARLY_PORTS: [u16; 11] = [1099, 4369, 5005, 5555, 7000, 7199, 9010, 9229, 
 /// Parts of the names of ports that a program has beside its main one.
 const SIDE_NAMES: [&str; 5] = ["metrics", "prom", "health", "admin", "debug"];
 
-/// What a connection to a pod's TCP port meets. The strings are sentences for a message.
+/// The state of a pod's TCP port. The strings are sentences for a message.
 pub enum Socket {
     Open,
     Loopback(String),
