@@ -14,6 +14,7 @@ use crate::spec::holds;
 use crate::{Commands, Kind, Problem, Rank, Reference, State, Unchecked};
 
 const MAX_PROBLEMS: usize = 1000;
+const MAX_UNDECIDED: usize = 10;
 /// Problems for which the history is searched.
 const MAX_GUESSES: usize = 100;
 
@@ -72,6 +73,7 @@ pub fn diagnose(state: &State, commands: &Commands, now: Timestamp) -> Diagnosis
         cause.problem.guess = guess(cause, &state.evidence.changes, commands);
     }
     let mut unchecked = state.all_unchecked();
+    unchecked.extend(undecided(&folded.undecided));
     if causes.len() > MAX_PROBLEMS {
         unchecked.push(Unchecked::new(
             "further problems",
@@ -80,6 +82,16 @@ pub fn diagnose(state: &State, commands: &Commands, now: Timestamp) -> Diagnosis
     }
     let problems = causes.into_iter().take(MAX_PROBLEMS).map(|cause| cause.problem).collect();
     Diagnosis { problems, unchecked, pods }
+}
+
+fn undecided(all: &[Problem]) -> Vec<Unchecked> {
+    let entry = |it: &Problem| Unchecked::new(&format!("whether {} is as intended", it.subject), &it.message);
+    let mut entries: Vec<Unchecked> = all.iter().take(MAX_UNDECIDED).map(entry).collect();
+    if all.len() > MAX_UNDECIDED {
+        let why = format!("only {MAX_UNDECIDED} of {} are shown", all.len());
+        entries.push(Unchecked::new("whether further objects are as intended", &why));
+    }
+    entries
 }
 
 fn from_cluster(mut problem: Problem) -> Finding {

@@ -7,6 +7,9 @@ pub enum Shown {
     /// A link between an effect and its cause, such as a Service without ready pods. If it has no cause, something
     /// is still starting, and its effects are not shown either.
     Never,
+    /// A state that healthy clusters have too, such as a long start or a paused rollout. It is listed as not checked,
+    /// and its effects are not shown.
+    Undecided,
     /// It may be intended, as a workload without replicas, and counts only if something suffers from it.
     WithEffects,
     Always,
@@ -49,6 +52,15 @@ impl Finding {
 
     pub fn shown(self, shown: Shown) -> Self {
         Self { shown, ..self }
+    }
+
+    /// An undecided finding gets its own key, so that it hides no problem of another replica.
+    pub fn undecided_if(self, may_be_healthy: bool) -> Self {
+        if !may_be_healthy {
+            return self;
+        }
+        let key = format!("undecided {}", self.key);
+        Self { key, shown: self.shown.min(Shown::Undecided), ..self }
     }
 
     pub fn command(mut self, command: &str) -> Self {

@@ -9,7 +9,7 @@ use base::order::Order;
 
 use crate::fields::is_internal;
 use crate::finding::{Finding, Shown};
-use crate::{Kind, Rank, Reference};
+use crate::{Kind, Problem, Rank, Reference};
 
 const MAX_AFFECTED: usize = 100;
 
@@ -18,6 +18,7 @@ pub struct Folded {
     pub causes: Vec<Finding>,
     /// The subjects that only wait for something that is starting.
     pub waiting: Vec<Reference>,
+    pub undecided: Vec<Problem>,
 }
 
 struct Forest {
@@ -46,7 +47,7 @@ impl Forest {
                 let causes =
                     findings[index].depends_on.iter().filter_map(|object| by_object.get(object));
                 let roots = causes.map(|&cause| forest.root(cause)).filter(|&root| root != index);
-                let cause = roots.min_by_key(|&root| findings[root].shown == Shown::Never);
+                let cause = roots.min_by_key(|&root| findings[root].shown <= Shown::Undecided);
                 forest.parents[index] = cause.unwrap_or(index);
             }
         }
@@ -72,12 +73,17 @@ pub fn fold(findings: Vec<Finding>) -> Folded {
             root => effects.entry(root).or_default().push(finding),
         }
     }
-    let mut folded = Folded { causes: Vec::new(), waiting: Vec::new() };
+    let mut folded = Folded { causes: Vec::new(), waiting: Vec::new(), undecided: Vec::new() };
     for (index, cause) in roots {
         let effects = effects.remove(&index).unwrap_or_default();
         match cause.shown {
             Shown::Never => {
                 folded.waiting.extend(effects.into_iter().filter_map(|it| it.problem.object))
+            }
+            Shown::Undecided => {
+                folded.waiting.extend(effects.into_iter().filter_map(|it| it.problem.object));
+                folded.waiting.extend(cause.problem.object.clone());
+                folded.undecided.push(cause.problem);
             }
             Shown::WithEffects
                 if effects.iter().all(|it| it.key == cause.key && it.shown == cause.shown) => {}

@@ -9,7 +9,7 @@ use super::findings::{Findings, node, span};
 use crate::fields::{condition, elements, name, since, text};
 use crate::{Kind, Problem, Rank, roughly};
 
-/// Time that a new node has to become ready.
+/// Time that a new node, or one of a restarted cluster, has to become ready.
 const JOIN_GRACE: Duration = Duration::from_secs(20);
 /// More than a slow request can account for.
 const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
@@ -30,12 +30,13 @@ pub(super) fn is_ready(node: &Value) -> bool {
 
 pub(super) fn readiness(findings: &mut Findings) {
     let state = findings.state;
+    let has_just_started = findings.facts.answered().any(|it| span(it.started, it.time) < JOIN_GRACE);
     for object in state.all(Kind::Node).filter(|object| !is_ready(object)) {
         let ready = condition(object, "Ready");
         let age = since(object, "/metadata/creationTimestamp", findings.now);
         let advice = if ready["status"] == "Unknown" {
             " Its host or its kubelet is down, or does not reach the API."
-        } else if age.is_some_and(|age| age < JOIN_GRACE) {
+        } else if has_just_started || age.is_some_and(|age| age < JOIN_GRACE) {
             continue;
         } else {
             ""

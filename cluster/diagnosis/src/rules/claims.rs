@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Context;
 use crate::fields::{name, text, uid};
-use crate::finding::Finding;
+use crate::finding::{Finding, Shown};
 use crate::spec::{needs, pairs, strings};
 use crate::words::{MAX_CANDIDATES, labels, list};
 use crate::{Kind, Rank, Reference};
@@ -53,14 +53,16 @@ fn pending(context: &Context, subject: &Reference, claim: &Value) -> Option<Find
         return told;
     }
     let class = state.get(Kind::StorageClass, "", text(claim, "/spec/storageClassName"));
+    let binds_late = class.is_some_and(|it| it["volumeBindingMode"] == "WaitForFirstConsumer");
     let Some(class) = class
         .filter(|it| it["provisioner"] != NO_PROVISIONER && claim["spec"]["volumeName"].is_null())
     else {
-        return unmatched(context, subject, claim).or(told);
+        let shown = if binds_late { Shown::WithEffects } else { Shown::Always };
+        return unmatched(context, subject, claim).or(told).map(|it| it.shown(shown));
     };
     let has_node =
         claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"].is_string();
-    if told.is_some() || class["volumeBindingMode"] == "WaitForFirstConsumer" && !has_node {
+    if told.is_some() || binds_late && !has_node {
         return told.map(|told| selected_volume(context, subject, claim).unwrap_or(told));
     }
     if context.age(claim) < PROVISIONING || has_node && has_new_user(context, subject) {

@@ -17,6 +17,8 @@ use crate::{Commands, Graph, Kind, Problem, Rank, Reference, State};
 /// Time for the other objects of a manifest to arrive, and for controllers to act on them.
 pub const GRACE: Duration = Duration::from_secs(10);
 /// Time that a program may take to get ready, if nothing shows that it never will.
+pub const LONGEST_START: Duration = Duration::from_secs(300);
+/// Time after which a start is worth a mention.
 pub const SLOW_START: Duration = Duration::from_secs(60);
 /// Time after which a start or an end without any message is a problem.
 pub const STUCK_AFTER: Duration = Duration::from_secs(120);

@@ -12,4 +12,4 @@ pub mod rights;
 pub mod scaling;
 pub mod workloads;
 
-pub use context::{Context, GRACE, SLOW_START, STUCK_AFTER};
+pub use context::{Context, GRACE, LONGEST_START, SLOW_START, STUCK_AFTER};

@@ -119,9 +119,8 @@ fn budget(context: &Context, budget: &Value) -> Option<Finding> {
         status["expectedPods"],
         text(pod, "/spec/nodeName")
     );
-    Some(
-        context
-            .mistake(&subject, "BlocksDrain", &message)
-            .suspecting([context.graph.workload(pod)]),
-    )
+    // Nothing is down, and no object tells a drain from a mere cordon.
+    let mut finding = context.mistake(&subject, "BlocksDrain", &message);
+    finding.problem.rank = Rank::Warning;
+    Some(finding.suspecting([context.graph.workload(pod)]))
 }

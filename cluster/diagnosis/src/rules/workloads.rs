@@ -132,12 +132,14 @@ fn rollout(context: &Context, subject: &Reference, deployment: &Value) -> Option
     if deployment["spec"]["paused"] == true {
         let message =
             format!("its rollout is paused, and {updated} of {wanted} pods have its template");
-        let finding = context.finding(Rank::Failure, subject, "DeploymentPaused", &message);
+        let has_pods = count(&status["replicas"]) > 0;
+        let rank = if has_pods { Rank::Warning } else { Rank::Failure };
+        let finding = context.finding(rank, subject, "DeploymentPaused", &message).undecided_if(has_pods);
         let is_held = updated < wanted && (updated == 0 || updated < count(&status["replicas"]));
         return is_held.then(|| finding.command(&context.commands.on("rollout resume", subject)));
     }
     let message = format!("its rollout is stuck: {}", text(progress, "/message"));
-    (progress["status"] == "False").then(|| {
+    (wanted > 0 && progress["status"] == "False").then(|| {
         context
             .finding(Rank::Failure, subject, text(progress, "/reason"), &message)
             .depending_on([subject.clone()])
@@ -161,7 +163,7 @@ fn awaited_deletion(context: &Context, subject: &Reference, set: &Value) -> Opti
     let is_attended = is_owned(set) || context.vacating.contains(subject);
     let message = "no pod has its newest template, because its updateStrategy is OnDelete; delete its pods one by one";
     (set["spec"]["updateStrategy"]["type"] == "OnDelete" && is_outdated && !is_attended)
-        .then(|| context.finding(Rank::Warning, subject, "UpdatePending", message))
+        .then(|| context.finding(Rank::Warning, subject, "UpdatePending", message).undecided_if(true))
 }
 
 /// False for a Job that has succeeded or may well succeed, and for one whose CronJob has succeeded since.
@@ -171,7 +173,7 @@ pub fn is_failing(context: &Context, job: &Value) -> bool {
         text(it, "/status/lastSuccessfulTime") > text(job, "/metadata/creationTimestamp")
     });
     let keeps_failing =
-        count(&job["status"]["failed"]) >= 2 && count(&job["status"]["succeeded"]) == 0;
+        count(&job["status"]["failed"]) >= 2 && count(&job["status"]["succeeded"]) == 0 && job["spec"]["suspend"] != true;
     !is_superseded && (holds(job, "Failed") || keeps_failing)
 }
 
@@ -216,10 +218,12 @@ fn unscheduled_jobs(context: &Context, subject: &Reference, schedule: &Value) ->
     let is_current = text(event, "/lastTimestamp") > last
         && (last.is_empty() || context.since(event, "/lastTimestamp") < super::STUCK_AFTER);
     let message = format!("it starts no Job: {}", text(event, "/message"));
+    // A schedule that has worked misses its time while the cluster is stopped, or while its last Job runs.
+    let is_skipped = event["reason"] == "MissSchedule" && !last.is_empty();
     is_current.then(|| {
         context
             .finding(Rank::Failure, subject, text(event, "/reason"), &message)
-            .suspecting_kinds(ADMISSION)
+            .suspecting_kinds(ADMISSION).undecided_if(is_skipped)
     })
 }
 

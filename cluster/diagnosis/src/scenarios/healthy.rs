@@ -69,7 +69,7 @@ fn a_healthy_cluster_has_no_problem() {
 fn a_start_may_take_the_time_that_it_needs() {
     let starting = |probe: &str, seconds: i64| {
         let mut container = json!({"name": "app", "readinessProbe": {"tcpSocket": {"port": 8000}}});
-        container[probe] = json!({"initialDelaySeconds": 180});
+        container[probe] = json!({"initialDelaySeconds": 480});
         let status = json!({"started": true, "state": {"running": {"startedAt": ago(seconds)}}});
         shop().spec(Kind::Pod, "web", json!({"containers": [container]})).unready("web", status)
     };
@@ -87,11 +87,11 @@ fn a_start_may_take_the_time_that_it_needs() {
     };
     let debugged = |seconds: i64| shop().probing("web", seconds).listening("0.0.0.0:5005");
     for (case, in_time, late) in [
-        ("delayed liveness", starting("livenessProbe", 170), starting("livenessProbe", 190)),
-        ("startup probe", starting("startupProbe", 170), starting("startupProbe", 190)),
+        ("delayed liveness", starting("livenessProbe", 470), starting("livenessProbe", 490)),
+        ("startup probe", starting("startupProbe", 470), starting("startupProbe", 490)),
         ("large image", pulling(300), pulling(700)),
         ("first user of a claim", claiming(5), claiming(60)),
-        ("debugger first", debugged(45), debugged(90)),
+        ("debugger first", debugged(45), debugged(310)),
     ] {
         assert_eq!(in_time.problems(), [], "{case}");
         assert_eq!(late.problems().len(), 1, "{case}");
@@ -131,8 +131,8 @@ fn other_conventions_are_no_mistakes() {
 fn a_missing_secret_is_no_fault_while_automatic_certificates_serve_its_hosts() {
     let record = json!({"metadata": {"namespace": "kube-system"}});
     for (hosts, annotations, expected) in [
-        (json!(["a.localhost", "issued.example"]), json!({}), Some(false)),
-        (json!([]), json!({}), Some(false)),
+        (json!(["a.localhost", "issued.example"]), json!({}), None),
+        (json!([]), json!({}), None),
         (json!(["issued.example"]), json!({"kubernetes.io/tls-acme": "true"}), None),
         (json!(["a.localhost", "other.example"]), json!({}), Some(true)),
     ] {

@@ -18,6 +18,8 @@ fn a_sidecar_holds_up_its_job() {
         ("sql-proxy", json!([]), 90, true),
         ("cache", json!([{"containerPort": 80}]), 90, true),
         ("sql-proxy", json!([]), 5, false),
+        ("proxy", json!([]), 90, false),
+        ("sidecar-test", json!([]), 90, false),
         ("upload", json!([]), 90, false),
     ] {
         let done = json!({"name": "task", "state": {"terminated": {"exitCode": 0, "finishedAt": ago(seconds)}}});

@@ -5,3 +5,4 @@ mod healthy;
 mod indirect;
 mod settings;
 mod shop;
+mod undecided;

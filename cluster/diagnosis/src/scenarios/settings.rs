@@ -80,7 +80,9 @@ fn an_update_waits_for_deletions() {
         (Kind::DaemonSet, json!({"desiredNumberScheduled": 1, "numberReady": 1}), "OnDelete", true),
     ] {
         let spec = json!({"replicas": 2, "updateStrategy": {"type": strategy}});
-        mentions(&shop().spec(kind, "set", spec).status(kind, "set", status), "OnDelete", expected);
+        let diagnosis = shop().spec(kind, "set", spec).status(kind, "set", status).diagnosis();
+assert_eq!(diagnosis.problems, []);
+assert_eq!(diagnosis.unchecked.iter().any(|it| it.why.contains("OnDelete")), expected);
     }
 }
 

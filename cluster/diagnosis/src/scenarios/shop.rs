@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::{Commands, Kind, Problem, Reference, State, diagnose};
+use crate::{Commands, Diagnosis, Kind, Problem, Reference, State, diagnose};
 
 const NOW: &str = "2030-01-01T01:00:00Z";
 
@@ -176,7 +176,11 @@ impl Shop {
     }
 
     pub fn problems(&self) -> Vec<Problem> {
+        self.diagnosis().problems
+    }
+
+    pub fn diagnosis(&self) -> Diagnosis {
         let commands = Commands { kubectl: "kubectl".into(), choice: "--cluster dev".into() };
-        diagnose(&self.0, &commands, NOW.parse().unwrap()).problems
+        diagnose(&self.0, &commands, NOW.parse().unwrap())
     }
 }

@@ -6,7 +6,7 @@ use base::order::Order;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use crate::fields::{elements, full_name, name, namespace, text};
+use crate::fields::{elements, full_name, name, namespace, text, uid};
 use crate::finding::Finding;
 use crate::guess::{is_about, parts};
 use crate::rules::{Context, STUCK_AFTER};
@@ -121,7 +121,7 @@ fn is_ordered(ingress: &Value) -> bool {
         .any(|(key, _)| key.starts_with("cert-manager.io/") || key == "kubernetes.io/tls-acme")
 }
 
-/// True if the built-in proxy provides for all hosts of a Secret. An order that fails is a problem of its own.
+/// True if the built-in proxy provides, or may provide, for all hosts of a Secret. An order that fails is a problem of its own.
 fn has_automatic_certificates(context: &Context, ingress: &Value, secret: &Reference) -> bool {
     let entries = elements(&ingress["spec"]["tls"])
         .iter()
@@ -133,20 +133,35 @@ fn has_automatic_certificates(context: &Context, ingress: &Value, secret: &Refer
         hosts = elements(&ingress["spec"]["rules"]).iter().map(|it| text(it, "/host")).collect();
     }
     let is_served = |host: &str| {
-        let record = format!("{ACME_RECORD}{host}");
+        let record = Reference::new(Kind::Secret, "kube-system", &format!("{ACME_RECORD}{host}"));
         host.rsplit('.').next() == Some("localhost")
-            || context.state.get(Kind::Secret, "kube-system", &record).is_some()
+            || context.state.find(&record).is_some()
+ || !context.state.lacks(&record) && may_have_acme(context, ingress, host)
     };
     !has_other_controller(context, ingress) && !hosts.is_empty() && hosts.into_iter().all(is_served)
+}
+
+/// For a user who cannot read the records of ACME. Its events tell of a failure, until they expire.
+fn may_have_acme(context: &Context, ingress: &Value, host: &str) -> bool {
+    let is_left_to_others = pairs(&ingress["metadata"]["annotations"]).any(|(key, _)| key.starts_with("cert-manager.io/"));
+    let events = context.state.within(Kind::Event, namespace(ingress)).filter(|it| {
+        it["involvedObject"]["uid"] == uid(ingress)
+            && text(it, "/reason").starts_with("Certificate")
+            && text(it, "/message").split([' ', ':']).any(|word| word == host)
+    });
+    let newest = events.max_by_key(|&it| (text(it, "/lastTimestamp"), it["type"] == "Normal"));
+    !is_left_to_others && newest.is_none_or(|it| it["reason"] == "CertificateIssued")
 }
 
 /// A missing Secret that breaks nothing. Its name may still be a typo, unless the Ingress only asks for a certificate.
 fn replaced_secret(context: &Context, ingress: &Value) -> Option<Finding> {
     let absent = certificates(ingress).into_iter().find(|it| context.state.lacks(it))?;
     let subject = Reference::to(Kind::Ingress, ingress);
-    let mut finding = context.missing(&subject, "an automatic certificate stands in for", &absent);
+    let is_certain = context.state.namespace.is_none();
+    let verb = if is_certain { "an automatic certificate stands in for" } else { "your user cannot see if an automatic certificate stands in for" };
+    let mut finding = context.missing(&subject, verb, &absent);
     finding.problem.rank = Rank::Warning;
-    (!is_ordered(ingress)).then_some(finding)
+    (!is_certain || !is_ordered(ingress)).then(|| finding.undecided_if(true))
 }
 
 /// The proxy warns once, and takes nothing back. So a warning counts only if the history shows no change after it.

@@ -89,7 +89,7 @@ pub fn forgotten_dns(context: &Context, pod: &Value) -> Option<Finding> {
     let neighbours = context.state.within(Kind::NetworkPolicy, namespace(pod)).take(MAX_CANDIDATES);
     let is_considered =
         neighbours.flat_map(|it| elements(&it["spec"]["egress"])).any(|rule| dns().is_in(rule));
-    (calls_others || is_blanket && !is_considered).then_some(finding)
+    (calls_others || is_blanket && !is_considered).then(|| finding.undecided_if(!calls_others))
 }
 
 /// The pods behind a Service's port.
@@ -190,10 +190,14 @@ pub fn closed_service(context: &Context, service: &Value) -> Option<Finding> {
         name(service),
         allowance(policy, INGRESS)
     );
-    let mut finding = blamed(context, policy, "BlocksTraffic", &message)
-        .explaining(Reference::to(Kind::Service, service));
+    let mut finding = blamed(context, policy, "BlocksTraffic", &message);
     finding.problem.rank = Rank::Warning;
-    Some(finding)
+    // A policy without rules is meant to deny all. The rules for routes and calls find those who suffer from it.
+    let is_exposed = matches!(text(service, "/spec/type"), "NodePort" | "LoadBalancer");
+    if elements(&policy["spec"]["ingress"]).is_empty() && !is_exposed {
+        return Some(finding.undecided_if(true));
+    }
+    Some(finding.explaining(Reference::to(Kind::Service, service)))
 }
 
 /// False if a peer stands for no pod and no workload.

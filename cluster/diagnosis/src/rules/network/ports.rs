@@ -1,13 +1,14 @@
 //! Ports of Services that lead to no socket.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::fields::{condition, elements, text, uid};
+use crate::fields::{condition, elements, since, text, uid};
 use crate::finding::Finding;
-use crate::rules::{Context, GRACE, SLOW_START};
-use crate::spec::{containers, declared_ports, holds, port_number, probe_port, protocol};
+use crate::rules::{Context, GRACE, LONGEST_START, SLOW_START};
+use crate::spec::{containers, declared_ports, holds, port_number, probe_port, protocol, statuses};
 use crate::words::list;
 use crate::{Kind, Reference};
 
@@ -88,7 +89,8 @@ pub fn dead_end(context: &Context, service: &Value, port: &Value) -> Option<Find
             message += &format!("; its selector matches {}", list(by_workload.keys()));
         }
         let wrong = context.mistake(&subject, "WrongTargetPort", &message);
-        let finding = match socket(context, pods[0], port_number(pods[0], target)?) {
+        let number = port_number(pods[0], target)?;
+        let finding = match socket(context, pods[0], number) {
             Socket::Loopback(_) => context
                 .mistake(&subject, "ListensOnLoopback", &message)
                 .command(&context.commands.on("edit", workload)),
@@ -101,7 +103,13 @@ pub fn dead_end(context: &Context, service: &Value, port: &Value) -> Option<Find
                     local::quote(&patch.to_string())
                 ))
             }
-            Socket::Elsewhere { .. } | Socket::Open | Socket::Silent | Socket::Unknown => wrong,
+            // Without a probe, a pod is ready before its program listens.
+            Socket::Silent => {
+                let is_stray = is_shared && declared_ports(pods[0]).all(|it| it["containerPort"] != number);
+                let is_young = pods.iter().all(|pod| time_ready(context, pod) < LONGEST_START);
+                wrong.undecided_if(is_young && !is_stray)
+            }
+            Socket::Elsewhere { .. } | Socket::Open | Socket::Unknown => wrong,
         };
         let settings =
             crate::spec::needs(pods[0], &subject.namespace).into_iter().map(|need| need.object);
@@ -130,10 +138,17 @@ pub fn forgotten_udp(context: &Context, service: &Value) -> Option<Finding> {
     Some(context.mistake(&Reference::to(Kind::Service, service), "WrongProtocol", &message))
 }
 
+/// A quick restart of a container need not show in the pod's condition.
+fn time_ready(context: &Context, pod: &Value) -> Duration {
+    statuses(pod)
+        .filter_map(|it| since(it, "/state/running/startedAt", context.now))
+        .fold(context.lasted(condition(pod, "Ready")), Duration::min)
+}
+
 /// The reason why a ready pod takes no connections for a Service's port.
 fn refusal(context: &Context, pod: &Value, port: &Value) -> Option<String> {
     let number = port_number(pod, &port["targetPort"])?;
-    let ready = context.lasted(condition(pod, "Ready"));
+    let ready = time_ready(context, pod);
     let declared: Vec<&str> =
         declared_ports(pod).filter(|it| it["containerPort"] == number).map(protocol).collect();
     if protocol(port) != "TCP" {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::case::Case;
 use crate::clues::{self, Address, Clues};
 use crate::fields::{condition, elements, is_internal, name, namespace, text};
-use crate::finding::Finding;
+use crate::finding::{Finding, Shown};
 use crate::rules::network::isolation;
 use crate::rules::{GRACE, rights};
 use crate::spec::{holds, service_port};
@@ -49,6 +49,9 @@ impl Case<'_> {
             .or_else(|| self.obstacle(&clues, &addresses))
             .or_else(|| isolation::forgotten_dns(self.context, self.pod));
         if let Some(mut finding) = obstacle {
+            if finding.shown == Shown::Undecided {
+                return vec![finding];
+            }
             finding.problem.rank = if clues.is_empty() { Rank::Warning } else { Rank::Failure };
             let finding =
                 finding.suspecting([self.workload.clone()]).suspecting(self.used(Kind::ConfigMap));

@@ -9,10 +9,12 @@ use crate::Kind;
 use crate::fields::{condition, elements, text};
 use crate::finding::Finding;
 use crate::read::{literal_secrets, without_secrets};
-use crate::spec::{container, count, statuses};
+use crate::spec::{container, count, has_ended, holds, statuses};
 
 /// A container that has crashed counts as crashing until it has run for this long.
 const STABLE_AFTER: Duration = Duration::from_secs(60);
+/// Failures in a row that are ordinary for a Job. With their back-off, they take about a minute.
+const ORDINARY_FAILURES: u64 = 3;
 
 impl Case<'_> {
     pub fn crashed(&self) -> Option<Finding> {
@@ -86,7 +88,7 @@ impl Case<'_> {
                     .suspecting_kinds(&["LimitRange"]),
             );
         }
-        if !crate::spec::has_ended(self.pod) && self.has_preceded_its_server(end) {
+        if !has_ended(self.pod) && self.has_preceded_its_server(end) {
             return None;
         }
         let mut said = self.quotation();
@@ -103,7 +105,21 @@ impl Case<'_> {
         let message =
             format!("{start}: {}{said}", exit(end["exitCode"].as_i64().unwrap_or_default()));
         let command = self.logs(status) + if runs { " --previous" } else { "" };
-        Some(self.traced(self.failed(reason, &message).keyed(self.key("crash")).command(&command)))
+        let failure = self.failed(reason, &message).keyed(self.key("crash")).command(&command);
+        Some(self.traced(failure.undecided_if(self.may_succeed_on_retry(status))))
+    }
+
+    fn may_succeed_on_retry(&self, status: &Value) -> bool {
+        let Some(job) = self.job().filter(|job| !holds(job, "Failed")) else { return false };
+        let failures = if self.pod["spec"]["restartPolicy"] == "OnFailure" {
+            count(&status["restartCount"]).saturating_add(u64::from(status["state"]["running"].is_null()))
+        } else if has_ended(self.pod) {
+            count(&job["status"]["failed"]) / count(&job["spec"]["parallelism"]).max(1)
+        } else {
+            // Its other containers keep the pod from ending, and so the Job from trying again.
+            return false;
+        };
+        failures <= ORDINARY_FAILURES || has_ended(self.pod) && count(&job["status"]["ready"]) > 0
     }
 
     /// The cause of an end that the program has not chosen.

@@ -7,9 +7,10 @@ use serde_json::Value;
 use super::case::Case;
 use crate::fields::{condition, elements, text};
 use crate::finding::Finding;
+use crate::graph::controller;
 use crate::read::{literal_secrets, without_secrets};
 use crate::rules::network::ports::{Socket, socket};
-use crate::rules::{GRACE, SLOW_START, STUCK_AFTER};
+use crate::rules::{GRACE, LONGEST_START, SLOW_START, STUCK_AFTER};
 use crate::spec::{container, count, holds, port_number, probe_port, statuses};
 use crate::{Kind, Rank, roughly};
 
@@ -96,11 +97,30 @@ impl Case<'_> {
         let limit = SLOW_START.max(two_probes).max(stated_start(spec).saturating_sub(delay));
         let was_ready = ran > unready + GRACE;
         let finding = self.failed("Unhealthy", &(message + &self.quotation()));
-        if was_ready {
+        if self.is_standby() {
+            (unready >= SLOW_START).then(|| finding.undecided_if(true))
+        } else if was_ready {
             self.once_overdue(finding, unready, GRACE)
         } else {
             self.once_overdue(finding, probed, limit)
         }
+    }
+
+    /// True if it says that it stands by, while another replica serves. The status codes are Vault's.
+    fn is_standby(&self) -> bool {
+        let set = controller(self.pod).and_then(|owner| self.context.state.find(&owner));
+        let answer = self.probe_answer("readiness").unwrap_or_default();
+        let line = crate::clues::telling_line(self.log).unwrap_or_default();
+        let said = format!("{answer} {line}").to_lowercase();
+        let signs = ["standby", "acquire leader", "not the leader", "statuscode: 429", "statuscode: 473"];
+        set.is_some_and(|it| count(&it["status"]["readyReplicas"]) > 0)
+            && signs.iter().any(|it| said.contains(it))
+    }
+
+    /// A Deployment may set an earlier deadline.
+    fn may_still_start(&self, waited: Duration) -> bool {
+        let workload = self.context.state.find(&self.workload);
+        waited < LONGEST_START && workload.is_none_or(|it| condition(it, "Progressing")["status"] != "False")
     }
 
     /// Before `limit`, a wait counts only if what it waits for is known to be wrong or down.
@@ -114,8 +134,11 @@ impl Case<'_> {
             service["spec"]["selector"].is_object()
                 && self.context.graph.selected(service).is_empty()
         });
-        (waited >= limit || is_down || finding.problem.rank == Rank::Configuration)
-            .then_some(finding)
+        if is_down || finding.problem.rank == Rank::Configuration {
+            return Some(finding);
+        }
+        let is_start = limit >= SLOW_START;
+        (waited >= limit).then(|| finding.undecided_if(is_start && self.may_still_start(waited)))
     }
 
     fn closed_gate(&self) -> Option<Finding> {
@@ -123,14 +146,10 @@ impl Case<'_> {
             .iter()
             .map(|it| text(it, "/conditionType"));
         let gate = gates.find(|gate| !holds(self.pod, gate))?;
-        let is_late = holds(self.pod, "ContainersReady")
-            && self.context.lasted(condition(self.pod, "ContainersReady")) > SLOW_START;
-        is_late.then(|| {
-            self.failed(
-                "NotReady",
-                &format!("it runs, but no controller has opened its readiness gate {gate}"),
-            )
-        })
+        let waited = self.context.lasted(condition(self.pod, "ContainersReady"));
+        let message = format!("it runs, but no controller has opened its readiness gate {gate}");
+        (holds(self.pod, "ContainersReady") && waited > SLOW_START)
+            .then(|| self.failed("NotReady", &message).undecided_if(self.may_still_start(waited)))
     }
 
     pub fn probe_answer(&self, kind: &str) -> Option<&str> {

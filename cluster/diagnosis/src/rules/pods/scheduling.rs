@@ -32,8 +32,9 @@ impl Case<'_> {
                 "nobody has removed its scheduling gates: {}",
                 list(gates.iter().map(|it| text(it, "/name")))
             );
+            let has_queue = gates.iter().all(|it| text(it, "/name").starts_with("kueue.x-k8s.io/"));
             return (context.age(self.pod) > SLOW_START)
-                .then(|| self.failed("SchedulingGated", &message));
+                .then(|| self.failed("SchedulingGated", &message).undecided_if(has_queue));
         }
         if scheduled["status"] != "False" {
             let scheduler = text(self.pod, "/spec/schedulerName");
@@ -75,7 +76,9 @@ impl Case<'_> {
             finding = finding
                 .depending_on(unwell.into_iter().map(|node| Reference::to(Kind::Node, node)));
         }
-        Some(finding)
+        // A pod of negative priority is meant to take only the room that others leave.
+        let is_filler = self.pod["spec"]["priority"].as_i64().is_some_and(i64::is_negative);
+        Some(finding.undecided_if(is_filler && cause.contains("Insufficient ")))
     }
 
     fn details(&self, cause: &str, nodes: &[&Value]) -> Vec<String> {

@@ -9,7 +9,8 @@ use crate::rules::SLOW_START;
 use crate::spec::container;
 use crate::words::list;
 
-const SIDECAR_NAMES: [&str; 3] = ["sidecar", "proxy", "envoy"];
+/// The ends of names that no task has.
+const SIDECAR_NAMES: [&str; 5] = ["sidecar", "istio-proxy", "linkerd-proxy", "sql-proxy", "vault-agent"];
 
 impl Case<'_> {
     /// Containers may also be tasks of different lengths, so those that still run have to look like servers.
@@ -24,11 +25,16 @@ impl Case<'_> {
         let is_first_done =
             done.iter().any(|it| it["name"] == self.pod["spec"]["containers"][0]["name"]);
         let are_sidecars = left.iter().all(|status| {
-            SIDECAR_NAMES.iter().any(|word| text(status, "/name").contains(word))
+            SIDECAR_NAMES.iter().any(|word| text(status, "/name").ends_with(word))
                 || is_first_done && !elements(&container(self.pod, status)["ports"]).is_empty()
         });
-        if left.is_empty() || !are_sidecars || idle < SLOW_START {
+        if left.is_empty() || idle < SLOW_START {
             return None;
+        }
+        if !are_sidecars {
+            let running = list(left.iter().map(|it| text(it, "/name")));
+            let message = format!("its Job waits for container {running}; if that is a sidecar, it belongs in initContainers, with restartPolicy: Always");
+            return Some(self.mistake("SidecarKeepsRunning", &message).undecided_if(true));
         }
         let message = format!(
             "its Job cannot complete: container {} has succeeded, but {} keeps running; a sidecar belongs in initContainers, with restartPolicy: Always",

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::case::Case;
-use crate::fields::{elements, namespace, text};
+use crate::fields::{condition, elements, namespace, since, text};
 use crate::finding::Finding;
 use crate::rules::{GRACE, SLOW_START, STUCK_AFTER};
 use crate::spec::{container, needs, statuses};
@@ -57,6 +57,8 @@ impl Case<'_> {
             match text(status, "/state/waiting/reason") {
                 "" | "ContainerCreating" | "PodInitializing" | "CrashLoopBackOff"
                 | "PostStartHookError" => None,
+                // The node spreads its pulls when many pods start at once.
+                _ if message.contains("pull QPS exceeded") => None,
                 reason @ ("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull") => {
                     Some(self.image(container(self.pod, status), reason, message))
                 }
@@ -127,7 +129,10 @@ impl Case<'_> {
         let waited = self
             .context
             .since(self.pod, "/status/startTime")
-            .max(self.context.lasted(crate::fields::condition(self.pod, "PodScheduled")));
+            .max(self.context.lasted(condition(self.pod, "PodScheduled")));
+        // After a reboot, an old pod starts anew.
+        let unready = since(condition(self.pod, "Ready"), "/lastTransitionTime", self.context.now);
+        let waited = unready.map_or(waited, |unready| unready.min(waited));
         let reasons = [
             "FailedMount",
             "FailedAttachVolume",
