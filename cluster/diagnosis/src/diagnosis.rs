@@ -85,7 +85,9 @@ pub fn diagnose(state: &State, commands: &Commands, now: Timestamp) -> Diagnosis
 }
 
 fn undecided(all: &[Problem]) -> Vec<Unchecked> {
-    let entry = |it: &Problem| Unchecked::new(&format!("whether {} is as intended", it.subject), &it.message);
+    let entry = |it: &Problem| {
+        Unchecked::new(&format!("whether {} is as intended", it.subject), &it.message)
+    };
     let mut entries: Vec<Unchecked> = all.iter().take(MAX_UNDECIDED).map(entry).collect();
     if all.len() > MAX_UNDECIDED {
         let why = format!("only {MAX_UNDECIDED} of {} are shown", all.len());

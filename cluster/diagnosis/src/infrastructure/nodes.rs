@@ -30,7 +30,8 @@ pub(super) fn is_ready(node: &Value) -> bool {
 
 pub(super) fn readiness(findings: &mut Findings) {
     let state = findings.state;
-    let has_just_started = findings.facts.answered().any(|it| span(it.started, it.time) < JOIN_GRACE);
+    let has_just_started =
+        findings.facts.answered().any(|it| span(it.started, it.time) < JOIN_GRACE);
     for object in state.all(Kind::Node).filter(|object| !is_ready(object)) {
         let ready = condition(object, "Ready");
         let age = since(object, "/metadata/creationTimestamp", findings.now);

@@ -183,6 +183,16 @@ fn backups_and_history_are_judged_from_the_start_of_the_server() {
 }
 
 #[test]
+fn a_backup_may_fail_across_a_restart() {
+    for (uptime, expected) in [(60, ""), (180, "the scheduled backup: BackupFailed")] {
+        let mut world = World::healthy();
+        world.server(0).backups.failure = Some("connection refused".into());
+        world.server(0).started = NOW - uptime;
+        world.shows(expected);
+    }
+}
+
+#[test]
 fn parts_and_clocks_of_other_hosts_count() {
     let mut world = World::healthy();
     let failed = PartState {

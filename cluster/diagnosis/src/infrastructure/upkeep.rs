@@ -12,6 +12,8 @@ use crate::{Kind, Problem, Rank, Reference, roughly};
 const EXPIRY_NOTICE: Duration = Duration::from_secs(30 * 86_400);
 /// Time that a backup may take.
 const BACKUP_GRACE: Duration = Duration::from_secs(3600);
+/// `backup --every` may fail while its cluster stops or starts, and tries again after a minute.
+const RETRY_GRACE: Duration = Duration::from_secs(120);
 /// A history that reaches back this far still serves to undo a mistake.
 const LEAST_REACH: Duration = Duration::from_secs(3600);
 const BACKUP: &str = "the scheduled backup";
@@ -78,7 +80,8 @@ fn backups(findings: &mut Findings, server: &Server) {
         "journalctl -u 'coracle*backup*' -n 30  # if you have ended these backups, remove {} from the data directory",
         Entry::LastBackup.name()
     );
-    let (reason, cause, command) = if let Some(failure) = &note.failure {
+    let failure = note.failure.as_ref().filter(|_| span(server.started, server.time) > RETRY_GRACE);
+    let (reason, cause, command) = if let Some(failure) = failure {
         ("BackupFailed", format!("`coracle backup --every` has failed: {failure}"), journal)
     } else if note.every_seconds.is_some_and(is_late) {
         ("BackupOverdue", "`coracle backup --every` has ended or hangs".to_owned(), journal)

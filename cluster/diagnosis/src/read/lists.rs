@@ -11,8 +11,11 @@ const PAGE: usize = 500;
 /// Upstream's limit of 150,000 pods, and as many again that have finished.
 const MAX_PAGES: usize = 600;
 /// The events that rules read. Most others tell of pods that start as they should.
-const EVENT_QUERIES: [&str; 3] =
-    ["?fieldSelector=type%3DWarning", "?fieldSelector=reason%3DKilling", "?fieldSelector=reason%3DCertificateIssued"];
+const EVENT_QUERIES: [&str; 3] = [
+    "?fieldSelector=type%3DWarning",
+    "?fieldSelector=reason%3DKilling",
+    "?fieldSelector=reason%3DCertificateIssued",
+];
 
 /// Reads the objects and the evidence of one namespace, or of all.
 pub fn state(source: &dyn Source, namespace: Option<&str>, now: Timestamp) -> Result<State, Error> {

@@ -134,7 +134,8 @@ fn rollout(context: &Context, subject: &Reference, deployment: &Value) -> Option
             format!("its rollout is paused, and {updated} of {wanted} pods have its template");
         let has_pods = count(&status["replicas"]) > 0;
         let rank = if has_pods { Rank::Warning } else { Rank::Failure };
-        let finding = context.finding(rank, subject, "DeploymentPaused", &message).undecided_if(has_pods);
+        let finding =
+            context.finding(rank, subject, "DeploymentPaused", &message).undecided_if(has_pods);
         let is_held = updated < wanted && (updated == 0 || updated < count(&status["replicas"]));
         return is_held.then(|| finding.command(&context.commands.on("rollout resume", subject)));
     }
@@ -162,8 +163,9 @@ fn awaited_deletion(context: &Context, subject: &Reference, set: &Value) -> Opti
     let is_outdated = wanted > 0 && ready == wanted && updated == 0;
     let is_attended = is_owned(set) || context.vacating.contains(subject);
     let message = "no pod has its newest template, because its updateStrategy is OnDelete; delete its pods one by one";
-    (set["spec"]["updateStrategy"]["type"] == "OnDelete" && is_outdated && !is_attended)
-        .then(|| context.finding(Rank::Warning, subject, "UpdatePending", message).undecided_if(true))
+    (set["spec"]["updateStrategy"]["type"] == "OnDelete" && is_outdated && !is_attended).then(
+        || context.finding(Rank::Warning, subject, "UpdatePending", message).undecided_if(true),
+    )
 }
 
 /// False for a Job that has succeeded or may well succeed, and for one whose CronJob has succeeded since.
@@ -172,8 +174,9 @@ pub fn is_failing(context: &Context, job: &Value) -> bool {
     let is_superseded = schedule.is_some_and(|it| {
         text(it, "/status/lastSuccessfulTime") > text(job, "/metadata/creationTimestamp")
     });
-    let keeps_failing =
-        count(&job["status"]["failed"]) >= 2 && count(&job["status"]["succeeded"]) == 0 && job["spec"]["suspend"] != true;
+    let keeps_failing = count(&job["status"]["failed"]) >= 2
+        && count(&job["status"]["succeeded"]) == 0
+        && job["spec"]["suspend"] != true;
     !is_superseded && (holds(job, "Failed") || keeps_failing)
 }
 
@@ -223,7 +226,8 @@ fn unscheduled_jobs(context: &Context, subject: &Reference, schedule: &Value) ->
     is_current.then(|| {
         context
             .finding(Rank::Failure, subject, text(event, "/reason"), &message)
-            .suspecting_kinds(ADMISSION).undecided_if(is_skipped)
+            .suspecting_kinds(ADMISSION)
+            .undecided_if(is_skipped)
     })
 }
 

@@ -81,8 +81,8 @@ fn an_update_waits_for_deletions() {
     ] {
         let spec = json!({"replicas": 2, "updateStrategy": {"type": strategy}});
         let diagnosis = shop().spec(kind, "set", spec).status(kind, "set", status).diagnosis();
-assert_eq!(diagnosis.problems, []);
-assert_eq!(diagnosis.unchecked.iter().any(|it| it.why.contains("OnDelete")), expected);
+        assert_eq!(diagnosis.problems, []);
+        assert_eq!(diagnosis.unchecked.iter().any(|it| it.why.contains("OnDelete")), expected);
     }
 }
 

@@ -25,11 +25,21 @@ fn tells_apart(rows: Vec<(Option<&str>, Shop, Shop)>) {
 fn long_starts() {
     let unprobed = |seconds: i64| {
         let status = json!({"state": {"running": {"startedAt": ago(seconds)}}});
-        shop().listening("0.0.0.0:5005").status(Kind::Pod, "web", json!({"containerStatuses": [status]}))
+        shop().listening("0.0.0.0:5005").status(
+            Kind::Pod,
+            "web",
+            json!({"containerStatuses": [status]}),
+        )
     };
     let slow = || shop().probing("web", 200);
     let overdue = condition("Progressing", "False", "");
-    let standby = |ready: u8| shop().probing("web", 500).log("web", "entering standby mode").status(Kind::ReplicaSet, "web", json!({"readyReplicas": ready}));
+    let standby = |ready: u8| {
+        shop().probing("web", 500).log("web", "entering standby mode").status(
+            Kind::ReplicaSet,
+            "web",
+            json!({"readyReplicas": ready}),
+        )
+    };
     let pulling = |why: &str| shop().waiting("web", "ErrImagePull", why);
     let rebooted = |seconds: i64| {
         let ready = json!({"type": "Ready", "status": "False", "lastTransitionTime": ago(seconds)});
@@ -48,14 +58,23 @@ fn long_starts() {
 
 #[test]
 fn workloads_that_wait() {
-    let paused = |pods: u8| shop().spec(Kind::Deployment, "web", json!({"paused": true})).status(Kind::Deployment, "web", json!({"replicas": pods}));
+    let paused = |pods: u8| {
+        shop().spec(Kind::Deployment, "web", json!({"paused": true})).status(
+            Kind::Deployment,
+            "web",
+            json!({"replicas": pods}),
+        )
+    };
     let stuck = || shop().status(Kind::Deployment, "db", condition("Progressing", "False", ""));
     let retried = |failed: u8| shop().job("").status(Kind::Job, "j", json!({"failed": failed}));
     let pending = |spec| shop().unscheduled("db", "Insufficient cpu").spec(Kind::Pod, "db", spec);
     let gated = |name: &str| pending(json!({"schedulingGates": [{"name": name}]}));
     let missed = |last: &str| {
         let object = json!({"uid": "cronjob shop/c"});
-        shop().status(Kind::CronJob, "c", json!({"lastScheduleTime": last})).event(5, "MissSchedule", "too late").with(Kind::Event, "MissSchedule", json!({"involvedObject": object}))
+        shop()
+            .status(Kind::CronJob, "c", json!({"lastScheduleTime": last}))
+            .event(5, "MissSchedule", "too late")
+            .with(Kind::Event, "MissSchedule", json!({"involvedObject": object}))
     };
     tells_apart(vec![
         (Some("paused"), paused(1), paused(0)),
@@ -73,7 +92,13 @@ fn policies_and_claims_that_nobody_runs_into() {
     let closed = || shop().policy("db", "Ingress", json!([]));
     let sealed = || shop().spec(Kind::NetworkPolicy, "p", json!({"policyTypes": ["Egress"]}));
     let class = json!({"provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"});
-    let claim = || shop().with(Kind::StorageClass, "s", class.clone()).spec(Kind::PersistentVolumeClaim, "c", json!({"storageClassName": "s"}));
+    let claim = || {
+        shop().with(Kind::StorageClass, "s", class.clone()).spec(
+            Kind::PersistentVolumeClaim,
+            "c",
+            json!({"storageClassName": "s"}),
+        )
+    };
     let user = json!({"volumes": [{"persistentVolumeClaim": {"claimName": "c"}}]});
     tells_apart(vec![
         (Some("no existing pod"), closed(), closed().log("web", "db:80 timed out")),
@@ -90,7 +115,8 @@ fn a_user_of_one_namespace_cannot_see_the_records_of_acme() {
         let mut shop = shop().spec(Kind::Ingress, "shop", tls);
         shop.0.namespace = Some("shop".to_owned());
         for (reason, seconds) in reasons.iter().zip([20, 10]) {
-            shop = shop.event(seconds, reason, "a.example").with(Kind::Event, reason, object.clone());
+            shop =
+                shop.event(seconds, reason, "a.example").with(Kind::Event, reason, object.clone());
         }
         shop
     };

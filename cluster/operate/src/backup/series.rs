@@ -2,7 +2,6 @@
 
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -93,8 +92,7 @@ pub fn repeat(
                     base::duration::format(Duration::from_secs(pause.as_secs()))
                 );
             }
-            note::attempted(data_dir, interval, None);
-            sleep(pause);
+            note::attempted_then_wait(data_dir, interval, None, pause);
             has_waited = true;
         }
         let (started, repository) = (Instant::now(), location.open()?);
@@ -107,11 +105,11 @@ pub fn repeat(
     };
     loop {
         let outcome = once();
-        note::attempted(data_dir, interval, outcome.as_ref().err());
-        sleep(outcome.unwrap_or_else(|error| {
+        let pause = outcome.as_ref().copied().unwrap_or_else(|error| {
             let pause = interval.min(RETRY_PAUSE);
             tracing::error!("the backup failed, next attempt in {pause:?}: {error:#}");
             pause
-        }));
+        });
+        note::attempted_then_wait(data_dir, interval, outcome.as_ref().err(), pause);
     }
 }

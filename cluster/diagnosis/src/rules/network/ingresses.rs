@@ -136,14 +136,15 @@ fn has_automatic_certificates(context: &Context, ingress: &Value, secret: &Refer
         let record = Reference::new(Kind::Secret, "kube-system", &format!("{ACME_RECORD}{host}"));
         host.rsplit('.').next() == Some("localhost")
             || context.state.find(&record).is_some()
- || !context.state.lacks(&record) && may_have_acme(context, ingress, host)
+            || !context.state.lacks(&record) && may_have_acme(context, ingress, host)
     };
     !has_other_controller(context, ingress) && !hosts.is_empty() && hosts.into_iter().all(is_served)
 }
 
 /// For a user who cannot read the records of ACME. Its events tell of a failure, until they expire.
 fn may_have_acme(context: &Context, ingress: &Value, host: &str) -> bool {
-    let is_left_to_others = pairs(&ingress["metadata"]["annotations"]).any(|(key, _)| key.starts_with("cert-manager.io/"));
+    let is_left_to_others = pairs(&ingress["metadata"]["annotations"])
+        .any(|(key, _)| key.starts_with("cert-manager.io/"));
     let events = context.state.within(Kind::Event, namespace(ingress)).filter(|it| {
         it["involvedObject"]["uid"] == uid(ingress)
             && text(it, "/reason").starts_with("Certificate")
@@ -158,7 +159,11 @@ fn replaced_secret(context: &Context, ingress: &Value) -> Option<Finding> {
     let absent = certificates(ingress).into_iter().find(|it| context.state.lacks(it))?;
     let subject = Reference::to(Kind::Ingress, ingress);
     let is_certain = context.state.namespace.is_none();
-    let verb = if is_certain { "an automatic certificate stands in for" } else { "your user cannot see if an automatic certificate stands in for" };
+    let verb = if is_certain {
+        "an automatic certificate stands in for"
+    } else {
+        "your user cannot see if an automatic certificate stands in for"
+    };
     let mut finding = context.missing(&subject, verb, &absent);
     finding.problem.rank = Rank::Warning;
     (!is_certain || !is_ordered(ingress)).then(|| finding.undecided_if(true))

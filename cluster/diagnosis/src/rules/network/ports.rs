@@ -105,7 +105,8 @@ pub fn dead_end(context: &Context, service: &Value, port: &Value) -> Option<Find
             }
             // Without a probe, a pod is ready before its program listens.
             Socket::Silent => {
-                let is_stray = is_shared && declared_ports(pods[0]).all(|it| it["containerPort"] != number);
+                let is_stray =
+                    is_shared && declared_ports(pods[0]).all(|it| it["containerPort"] != number);
                 let is_young = pods.iter().all(|pod| time_ready(context, pod) < LONGEST_START);
                 wrong.undecided_if(is_young && !is_stray)
             }

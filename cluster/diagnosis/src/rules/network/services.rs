@@ -78,7 +78,11 @@ fn closed(context: &Context, service: &Value) -> Option<Finding> {
         .and_then(|dead| dead.into_iter().next())
         .or_else(|| isolation::closed_service(context, service))?;
     let may_be_unused = service["spec"]["clusterIP"] == "None" || is_auxiliary(service);
-    Some(if may_be_unused && finding.shown == Shown::Always { finding.shown(Shown::WithEffects) } else { finding })
+    Some(if may_be_unused && finding.shown == Shown::Always {
+        finding.shown(Shown::WithEffects)
+    } else {
+        finding
+    })
 }
 
 /// True for the Services that operators and monitoring keep in case they are needed.

@@ -153,7 +153,9 @@ impl Case<'_> {
             .filter(|_| self.workload.kind == Kind::StatefulSet);
         // A pod below a partition comes back with its former template.
         let ordinal: Option<u64> = name(self.pod).rsplit('-').next().and_then(|it| it.parse().ok());
-        let set = set.filter(|set| ordinal >= set["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_u64());
+        let set = set.filter(|set| {
+            ordinal >= set["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_u64()
+        });
         let wanted = set.and_then(|set| set["status"]["updateRevision"].as_str());
         !holds(self.pod, "Ready")
             && wanted

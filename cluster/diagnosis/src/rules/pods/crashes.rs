@@ -112,7 +112,8 @@ impl Case<'_> {
     fn may_succeed_on_retry(&self, status: &Value) -> bool {
         let Some(job) = self.job().filter(|job| !holds(job, "Failed")) else { return false };
         let failures = if self.pod["spec"]["restartPolicy"] == "OnFailure" {
-            count(&status["restartCount"]).saturating_add(u64::from(status["state"]["running"].is_null()))
+            count(&status["restartCount"])
+                .saturating_add(u64::from(status["state"]["running"].is_null()))
         } else if has_ended(self.pod) {
             count(&job["status"]["failed"]) / count(&job["spec"]["parallelism"]).max(1)
         } else {

@@ -112,7 +112,8 @@ impl Case<'_> {
         let answer = self.probe_answer("readiness").unwrap_or_default();
         let line = crate::clues::telling_line(self.log).unwrap_or_default();
         let said = format!("{answer} {line}").to_lowercase();
-        let signs = ["standby", "acquire leader", "not the leader", "statuscode: 429", "statuscode: 473"];
+        let signs =
+            ["standby", "acquire leader", "not the leader", "statuscode: 429", "statuscode: 473"];
         set.is_some_and(|it| count(&it["status"]["readyReplicas"]) > 0)
             && signs.iter().any(|it| said.contains(it))
     }
@@ -120,7 +121,8 @@ impl Case<'_> {
     /// A Deployment may set an earlier deadline.
     fn may_still_start(&self, waited: Duration) -> bool {
         let workload = self.context.state.find(&self.workload);
-        waited < LONGEST_START && workload.is_none_or(|it| condition(it, "Progressing")["status"] != "False")
+        waited < LONGEST_START
+            && workload.is_none_or(|it| condition(it, "Progressing")["status"] != "False")
     }
 
     /// Before `limit`, a wait counts only if what it waits for is known to be wrong or down.

@@ -10,7 +10,8 @@ use crate::spec::container;
 use crate::words::list;
 
 /// The ends of names that no task has.
-const SIDECAR_NAMES: [&str; 5] = ["sidecar", "istio-proxy", "linkerd-proxy", "sql-proxy", "vault-agent"];
+const SIDECAR_NAMES: [&str; 5] =
+    ["sidecar", "istio-proxy", "linkerd-proxy", "sql-proxy", "vault-agent"];
 
 impl Case<'_> {
     /// Containers may also be tasks of different lengths, so those that still run have to look like servers.
@@ -33,7 +34,9 @@ impl Case<'_> {
         }
         if !are_sidecars {
             let running = list(left.iter().map(|it| text(it, "/name")));
-            let message = format!("its Job waits for container {running}; if that is a sidecar, it belongs in initContainers, with restartPolicy: Always");
+            let message = format!(
+                "its Job waits for container {running}; if that is a sidecar, it belongs in initContainers, with restartPolicy: Always"
+            );
             return Some(self.mistake("SidecarKeepsRunning", &message).undecided_if(true));
         }
         let message = format!(
