@@ -511,5 +511,7 @@ fn a_policy_admits_the_proxy_of_another_node_but_not_its_node_ports() {
     create(&cluster, &policy);
     eventually("a closed node port", || !answers(&cluster, "client", &node_port, "web"));
     eventually("the Ingress", || answers(&cluster, "client", "app.localhost", "web"));
+    let history = command(coracle(), &cluster, &["history"]).stdout;
+    assert!(history.contains("Ingress") && !history.contains("coracle-standby"), "{history}");
     assert!(!answers(&cluster, "client", &node_port, "web"));
 }

@@ -5,6 +5,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::task::BoxFuture;
 use client::Cache;
@@ -25,6 +26,10 @@ use crate::notices::{Fault, Reported};
 use crate::objects::{ensure, patch_status, publication, watch};
 
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices";
+/// The history leaves out slices whose manager has this ending. Otherwise `undo` would take this one for the user's.
+const MANAGER: &str = "coracle-standby-controller.k8s.io";
+/// Time after which a slice that somebody has deleted is back.
+const REPAIR_PERIOD: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy)]
 pub struct Standby {
@@ -83,6 +88,7 @@ impl Standby {
             tokio::select! {
                 () = wake.notified() => {}
                 () = sleep(RETRY_PAUSE), if !is_done => {}
+                () = sleep(REPAIR_PERIOD), if is_wanted => {}
             }
         }
     }
@@ -110,7 +116,7 @@ fn takes_local_names(ingress: &Ingress) -> bool {
 async fn set_slice(client: &kube::Client, address: Option<IpAddr>) -> bool {
     let written = match address {
         Some(address) => {
-            let labels = json!({"endpointslice.kubernetes.io/managed-by": STANDBY_SLICE});
+            let labels = json!({"endpointslice.kubernetes.io/managed-by": MANAGER});
             let slice = json!({
                 "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
                 "metadata": {"name": STANDBY_SLICE, "labels": labels},
