@@ -3,6 +3,8 @@
 //! They are collected for each request, and judged by the client. Times are in seconds since 1970. Missing fields take
 //! their default, so that releases understand each other.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The path of a [`Survey`] on the API's port. A role grants it as a non-resource URL.
@@ -60,6 +62,8 @@ pub struct Server {
     /// The next time of `--backup-schedule` after the last backup, or after the start if that is later.
     pub backup_due: Option<i64>,
     pub history_max_age_seconds: Option<u64>,
+    /// The reasons, by what could not be read.
+    pub skipped: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -143,7 +147,7 @@ pub struct Probes {
     pub nodes: Vec<NodeProbe>,
     pub failed_orders: Vec<FailedOrder>,
     /// The reasons, by what was left out.
-    pub skipped: std::collections::BTreeMap<String, String>,
+    pub skipped: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -153,6 +157,8 @@ pub struct NodeProbe {
     pub kubelet_fault: Option<String>,
     /// `None` unless both nodes are on the built-in network between hosts.
     pub reaches_pods: Option<bool>,
+    /// The other nodes whose pods this node has probed in vain.
+    pub unreached: Vec<String>,
     pub clock_ahead_seconds: Option<i64>,
     pub certificates: Vec<Certificate>,
 }

@@ -8,6 +8,7 @@ mod local_volumes;
 mod logs;
 mod metrics;
 pub(crate) mod page;
+pub mod pod_network;
 mod pods;
 mod routes;
 mod serve;

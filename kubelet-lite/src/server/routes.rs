@@ -10,7 +10,7 @@ use axum::routing::{any, get, post};
 use tokio::sync::watch;
 
 use super::{
-    Refusal, certificates, configz, listeners, local_volumes, logs, metrics, pods, stats, streams,
+    Refusal, certificates, configz, listeners, local_volumes, logs, metrics, pod_network, pods, stats, streams,
     system_logs,
 };
 use crate::kubelet::NodeHandle;
@@ -92,6 +92,7 @@ pub fn router(nodes: impl Into<LiveNodes>) -> Router {
         .route("/stats/listeners", get(listeners::listeners))
         .route("/configz", get(configz::configz))
         .route("/certificates", get(certificates::certificates))
+        .route("/podNetwork/{source}/{targets}", get(pod_network::probe))
         .route("/containerLogs/{namespace}/{pod}/{container}", get(logs::logs))
         .route("/exec/{namespace}/{pod}/{container}", command.clone())
         .route("/exec/{namespace}/{pod}/{uid}/{container}", command.clone())

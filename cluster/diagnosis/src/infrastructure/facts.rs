@@ -43,6 +43,14 @@ impl Infrastructure {
             if let Contact::Untold(why) = &server.contact {
                 all.push(Unchecked::new(&format!("server {}", server.name), why));
             }
+            for (what, why) in &server.skipped {
+                all.push(Unchecked::new(&format!("{what} on {}", server.name), why));
+            }
+        }
+        for (what, why) in self.local.iter().flat_map(|local| &local.skipped) {
+            if self.servers.first().is_none_or(|asked| !asked.skipped.contains_key(what)) {
+                all.push(Unchecked::new(what, why));
+            }
         }
         all
     }

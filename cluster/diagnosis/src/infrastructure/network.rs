@@ -1,11 +1,11 @@
 //! The network between nodes: their addresses, their pod ranges, and whether packets pass.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use local::health::Server;
+use local::health::{NodeProbe, Server};
 use local::quote;
 use serde_json::Value;
 
@@ -112,6 +112,7 @@ fn probes(findings: &mut Findings) {
         return;
     }
     let mut cut_off = Vec::new();
+    let mut reached = Vec::new();
     for probe in &facts.probes.nodes {
         let Some(object) = state.get(Kind::Node, "", &probe.name) else { continue };
         let is_settled =
@@ -128,26 +129,49 @@ fn probes(findings: &mut Findings) {
             let command = format!("coracle doctor  # on {}", quote(&probe.name));
             findings.explain(&probe.name, "KubeletUnreachable", &message, &command);
         } else if probe.reaches_pods == Some(false) {
-            cut_off.push(object);
+            cut_off.push(name(object));
+        } else {
+            reached.push(probe);
         }
     }
-    let Some(first) = cut_off.first() else { return };
-    let traffic = match first["metadata"]["annotations"][BACKEND].as_str() {
+    if let Some(&first) = cut_off.first() {
+        // If all of several nodes are cut off, the fault is most likely at the server's end.
+        let is_own_end = cut_off.len() > 1 && cut_off.len() == facts.probes.nodes.len();
+        no_packets(findings, if is_own_end { from.as_str() } else { first }, from, &cut_off);
+    }
+    broken_pairs(findings, &reached);
+}
+
+/// Judges the ways between the nodes that the server reaches. The node with the most broken ones stands for all.
+fn broken_pairs(findings: &mut Findings, reached: &[&NodeProbe]) {
+    let mut broken: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for probe in reached {
+        for other in reached.iter().filter(|other| probe.unreached.contains(&other.name)) {
+            broken.entry(&probe.name).or_default().insert(&other.name);
+            broken.entry(&other.name).or_default().insert(&probe.name);
+        }
+    }
+    let Some((worst, others)) = broken.iter().rev().max_by_key(|(_, others)| others.len()) else { return };
+    no_packets(findings, worst, worst, &Vec::from_iter(others.iter().copied()));
+    if let Some(problem) = findings.problems.last_mut() {
+        problem.similar = broken.len().saturating_sub(others.len() + 1);
+    }
+}
+
+fn no_packets(findings: &mut Findings, subject: &str, from: &str, names: &[&str]) {
+    let object = findings.state.get(Kind::Node, "", subject);
+    let traffic = match object.and_then(|it| it["metadata"]["annotations"][BACKEND].as_str()) {
         Some("vxlan") => "VXLAN (UDP 8472 by default)",
         Some("wireguard") => "WireGuard (UDP 51820 by default)",
         Some("udp") => "the tunnel (UDP 8285 by default)",
         Some("bgp" | "calico") => "BGP (TCP 179) and the pods' addresses",
         _ => "the pods' addresses",
     };
-    let names: Vec<&str> = cut_off.iter().map(|object| name(object)).collect();
     let message = format!(
         "no packets pass between the pods of {from} and those of {}; allow {traffic} in the firewalls between these \
          hosts, or set --node-ip if they do not reach each other at their nodes' addresses",
-        listed(&names)
+        listed(names)
     );
-    // If all of several nodes are cut off, the fault is most likely at the server's end.
-    let is_own_end = names.len() > 1 && names.len() == facts.probes.nodes.len();
-    let subject = if is_own_end { from.as_str() } else { name(first) };
     let command = format!("{} get nodes -o wide", findings.commands.kubectl);
     findings.explain(subject, "PodsUnreachable", &message, &command);
 }

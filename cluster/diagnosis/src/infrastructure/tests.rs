@@ -208,3 +208,13 @@ fn parts_and_clocks_of_other_hosts_count() {
     world.probe(2).clock_ahead_seconds = Some(2);
     world.shows("");
 }
+
+#[test]
+fn a_cut_between_two_other_nodes_is_one_line_unless_one_of_them_is_lost() {
+    let mut world = World::healthy();
+    world.probe(1).unreached = vec!["c".into()];
+    world.probe(2).unreached = vec!["b".into()];
+    world.shows("node b: PodsUnreachable");
+    world.lose(2);
+    world.shows("node c: ServerDown");
+}

@@ -210,15 +210,15 @@ impl Machine<'_> {
     }
 
     fn process(&mut self, process: endpoint::State) {
-        self.state.infrastructure.local = Some(Server {
+        let local = self.state.infrastructure.local.insert(Server {
             time: Timestamp::now().as_second(),
             parts: process.parts.clone(),
             faults: endpoint::part_faults(process.faults),
-            certificates: run::up::health::certificates(self.path),
             alarms: process.alarms.into_iter().map(endpoint::alarm_name).collect(),
             store_fault: process.store_fault,
             ..Server::default()
         });
+        run::up::health::add_certificates(local, self.path);
         self.report.memory_budget_bytes = process.memory_budget_bytes;
         self.report.addresses.extend(process.addresses);
         self.report.parts = process.parts;

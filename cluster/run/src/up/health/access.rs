@@ -85,6 +85,7 @@ fn causes(survey: &mut Survey) -> Vec<&mut String> {
     for server in &mut survey.servers {
         all.extend(server.faults.iter_mut().map(|fault| &mut fault.message));
         all.extend(server.parts.iter_mut().filter_map(|part| part.last_failure.as_mut()));
+        all.extend(server.skipped.values_mut());
         all.extend(server.backups.failure.as_mut());
     }
     all

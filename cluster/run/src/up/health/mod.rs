@@ -2,8 +2,11 @@
 //! (docs/adr/0148-servers-survey-on-request.md).
 
 mod access;
+mod files;
+mod pairs;
 mod probes;
 mod surveyor;
 
 pub use self::access::route;
-pub use self::surveyor::{AskPeers, certificates, surveyor};
+pub use self::files::add_certificates;
+pub use self::surveyor::{AskPeers, surveyor};

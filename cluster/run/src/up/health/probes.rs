@@ -1,7 +1,6 @@
 //! A server's probes of the other nodes: their kubelets, their pod networks and their clocks.
 
-use std::io::ErrorKind;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -13,16 +12,15 @@ use local::health::{FailedOrder, NodeProbe, Probes};
 use local::kubernetes::{elements, text};
 use proxy::https::acme;
 use serde_json::Value;
-use tokio::net::TcpSocket;
+use kubelet_lite::server::pod_network::reaches;
 use tokio::time::timeout;
 
-use super::surveyor::certificate;
+use super::files::certificate;
+use super::pairs::{self, Peer};
 
 const MAX_NODES: usize = 100;
 /// Time for the list of nodes, and again for each of two probes. It allows for one lost packet.
 const TIMEOUT: Duration = Duration::from_millis(1500);
-/// Nothing listens on the discard port, so the node's kernel answers and no program is disturbed.
-const PROBED_PORT: u16 = 9;
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 const NETWORK: &str = "the network between nodes";
 
@@ -48,10 +46,16 @@ async fn probe_nodes(admin: &kube::Client, probes: &mut Probes) -> anyhow::Resul
         real.partition(|node| text(node, "/metadata/name") == probes.from);
     let source = own.first().and_then(|node| gateway(node));
     let mut pending = Vec::new();
+    let mut peers = Vec::new();
     for node in &others {
+        if let Some(gateway) = gateway(node) {
+            peers.push(Peer { name: text(node, "/metadata/name").to_owned(), gateway });
+        }
         pending.push(confirmed_probe(admin, node, source));
     }
-    probes.nodes = join_all(pending).await;
+    let (nodes, outcomes) = tokio::join!(join_all(pending), pairs::probe(admin, &peers));
+    probes.nodes = nodes;
+    pairs::record(probes, &peers, outcomes);
     if !others.is_empty() && !text(&list, "/metadata/continue").is_empty() {
         anyhow::bail!("only the first {MAX_NODES} nodes are probed");
     }
@@ -132,17 +136,6 @@ async fn probe(admin: &kube::Client, node: &Value, source: Option<Ipv4Addr>) -> 
         probe.reaches_pods = Some(probe.kubelet_fault.is_none());
     }
     probe
-}
-
-/// `None` if this process does not have the address `source`, as in rootless mode.
-async fn reaches(source: Ipv4Addr, target: Ipv4Addr) -> Option<bool> {
-    let socket = TcpSocket::new_v4().ok()?;
-    socket.bind(SocketAddr::from((source, 0))).ok()?;
-    Some(match timeout(TIMEOUT, socket.connect(SocketAddr::from((target, PROBED_PORT)))).await {
-        Ok(Ok(_)) => true,
-        Ok(Err(error)) => error.kind() == ErrorKind::ConnectionRefused,
-        Err(_) => false,
-    })
 }
 
 /// The last renewal of a Lease has two times: by the node's clock, and by that of the server that took it.

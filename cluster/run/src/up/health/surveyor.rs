@@ -9,11 +9,10 @@ use apiserver::{ApiServer, JournalSettings};
 use axum::body::{Body, to_bytes};
 use axum::http::Request;
 use base::task::BoxFuture;
-use certs::cluster::{Layout, Validity, expirations, validity_of_pem};
 use controller_manager::next_time;
 use jiff::Timestamp;
-use local::data_dir::{self, Entry};
-use local::health::{Certificate, Member, Probes, Scope, Server, Survey};
+use local::data_dir;
+use local::health::{Member, Probes, Scope, Server, Survey};
 use objects::schedule::Schedule;
 use run_process::endpoint::{Surveyor, alarm_name};
 use run_process::host::watch::HostWatch;
@@ -23,6 +22,7 @@ use store::{Embedded, KeyRange, RangeRequest, Store};
 use tokio::time::timeout;
 use tower::ServiceExt;
 
+use super::files::with_files;
 use super::probes;
 use crate::up::control_plane::ControlPlane;
 use crate::up::part_ports::StorePages;
@@ -179,35 +179,5 @@ impl Sources {
         samples
             .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok())
             .reduce(u64::saturating_add)
-    }
-}
-
-fn with_files(mut server: Server, data_dir: &Path) -> Server {
-    server.certificates = certificates(data_dir);
-    server.backups = local::files::read_json(&Entry::LastBackup.at(data_dir)).unwrap_or_default();
-    if let Some(member) = &mut server.member {
-        let disk = rustix::fs::statvfs(data_dir::store_path(data_dir)).ok();
-        let disk = disk.filter(|disk| disk.f_blocks > 0);
-        member.free_disk_bytes = disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-    }
-    server
-}
-
-/// The certificates in the data directory of a server or an agent.
-pub fn certificates(data_dir: &Path) -> Vec<Certificate> {
-    let pki = Entry::Pki.at(data_dir);
-    let found = expirations(&Layout::beside(&pki), time::OffsetDateTime::now_utc());
-    let all = found.leaves.iter().chain(&found.authorities);
-    let kubelet = base::textfile::read(&pki.join("kubelet-client-current.pem")).ok();
-    let kubelet =
-        kubelet.and_then(|pem| Some(certificate("kubelet-client", validity_of_pem(&pem).ok()?)));
-    all.filter_map(|one| Some(certificate(one.name, one.validity?))).chain(kubelet).collect()
-}
-
-pub(super) fn certificate(name: &str, validity: Validity) -> Certificate {
-    Certificate {
-        name: name.to_owned(),
-        not_before: validity.not_before.unix_timestamp(),
-        not_after: validity.not_after.unix_timestamp(),
     }
 }
