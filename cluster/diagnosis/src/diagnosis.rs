@@ -72,6 +72,9 @@ pub fn diagnose(state: &State, commands: &Commands, now: Timestamp) -> Diagnosis
     for cause in causes.iter_mut().take(MAX_GUESSES).filter(|it| it.problem.rank != Rank::Cluster) {
         cause.problem.guess = guess(cause, &state.evidence.changes, commands);
     }
+    for cause in &mut causes {
+        crate::reasons::prefer_upstream(&mut cause.problem, state);
+    }
     let mut unchecked = state.all_unchecked();
     unchecked.extend(undecided(&folded.undecided));
     if causes.len() > MAX_PROBLEMS {

@@ -55,8 +55,15 @@ pub struct Report {
     pub user_pods: Option<PodCounts>,
     pub workloads: Vec<WorkloadRow>,
     pub store: StoreSummary,
+    #[serde(flatten, serialize_with = "problems_and_warnings")]
     pub problems: Vec<Problem>,
     pub unchecked: Vec<Unchecked>,
+}
+
+/// Scripts take an empty list `problems` for the exit code 0, so warnings have a list of their own.
+fn problems_and_warnings<S: serde::Serializer>(all: &[Problem], out: S) -> Result<S::Ok, S::Error> {
+    let (problems, warnings): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.is_fault());
+    out.collect_map([("problems", problems), ("warnings", warnings)])
 }
 
 #[derive(Serialize)]

@@ -67,6 +67,8 @@ pub(super) fn text(report: &Report) -> String {
     lines.extend(labelled("Nodes", nodes(&report.nodes), MAX_ROWS));
     lines.extend(labelled("Internals", internals(report).into_iter().collect(), 1));
     lines.extend(labelled("Store", members(&report.store), MAX_ROWS));
+    let budget = report.memory_budget_bytes.map(|bytes| format!("a budget of {} for caches", Budget::from_bytes(bytes)));
+    lines.extend(labelled("Memory", budget.into_iter().collect(), 1));
     lines.extend(labelled("Disk", report.disk.rows(), MAX_ROWS));
     lines.extend(labelled("History", report.history.iter().map(history::reach).collect(), 1));
     lines.extend(labelled("Last backup", report.store.last_backup.iter().cloned().collect(), 1));
@@ -163,11 +165,6 @@ fn internals(report: &Report) -> Option<String> {
     if let Some(leader) = store.leader.as_ref().filter(|_| store.members.len() > 1) {
         facts.push(format!("{leader} leads {} members", store.members.len()));
     }
-    facts.extend(
-        report
-            .memory_budget_bytes
-            .map(|bytes| format!("a budget of {} for caches", Budget::from_bytes(bytes))),
-    );
     (!facts.is_empty()).then(|| facts.join(", "))
 }
 
@@ -219,6 +216,19 @@ fn rest(count: usize, limit: usize) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_json_has_problems_only_if_the_command_fails() {
+        let warning = Problem::new("store", "QuotaNearlyFull", "", "").ranked(diagnosis::Rank::Warning);
+        let mut report = Report { problems: vec![warning], ..Report::default() };
+        for faults in [0, 1] {
+            let json = serde_json::to_value(&report).unwrap();
+            assert_eq!(json["problems"].as_array().unwrap().len(), faults);
+            assert_eq!(json["warnings"][0]["reason"], "QuotaNearlyFull");
+            assert_eq!(has_fault(&report), faults > 0);
+            report.problems.push(Problem::new("cluster", "Stopped", "", ""));
+        }
+    }
 
     #[test]
     fn a_large_broken_cluster_fits_on_two_screens() {
