@@ -111,7 +111,10 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::ControllerManager(options) => alone::component::run_controllers(*options),
         Command::Scheduler(options) => alone::component::run_scheduler(*options),
         Command::Explain(arguments) => alone::explain::run(&arguments),
-        Command::Dashboard(arguments) => dashboard::run(&arguments),
+        #[cfg(feature = "node")]
+        Command::Dashboard(arguments) => dashboard::run(&arguments, Some(operate::inspect::published::read)),
+        #[cfg(not(feature = "node"))]
+        Command::Dashboard(arguments) => dashboard::run(&arguments, None),
         Command::History(arguments) => history::history(&arguments),
         Command::Undo(arguments) => history::undo(&arguments),
         Command::Completion(arguments) => completion::run(&arguments),

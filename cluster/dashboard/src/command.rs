@@ -9,6 +9,7 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::{Api, Login};
+use crate::follow::published::{PortSource, ReadPublished};
 use crate::shared::Shared;
 use crate::web::{self, Guard};
 use crate::{browser, follow};
@@ -30,13 +31,14 @@ pub struct Arguments {
     no_open: bool,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub fn run(arguments: &Arguments, published: Option<ReadPublished>) -> anyhow::Result<()> {
     let chosen = arguments.access.choose()?;
     let login = Login::read(&chosen, None)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.context("cannot start the async runtime")?;
-    let shared = Shared::new(Api::new(login), chosen, arguments.access.namespace.clone());
+    let ports = published.and_then(|read| PortSource::find(&login.url, &chosen.files, read));
+    let shared = Shared::new(Api::new(login), chosen, arguments.access.namespace.clone(), ports);
     let outcome = base::task::block_on(&runtime, serve(arguments, Arc::new(shared)));
     // A blocking thread may still wait for a silent server. Its timers would panic if the runtime ended first.
     std::mem::forget(runtime);

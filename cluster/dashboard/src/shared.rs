@@ -10,6 +10,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::board::Board;
 use crate::cluster::Api;
+use crate::follow::published::PortSource;
 use crate::view::urls::{Endpoint, Verdict};
 use crate::view::{Episodes, Picture, Series, Store};
 
@@ -18,6 +19,7 @@ pub struct Shared {
     pub chosen: Chosen,
     /// The value of `--namespace`.
     pub given_namespace: Option<String>,
+    pub port_source: Option<PortSource>,
     pub board: Board,
     /// Tells that the facts need a new picture.
     pub changed: Notify,
@@ -36,6 +38,7 @@ pub struct Facts {
     pub examined: HashSet<[String; 2]>,
     /// The settings of the built-in proxy on each node, if the user may read them.
     pub proxies: Option<Vec<Value>>,
+    pub published: Vec<diagnosis::published::Published>,
     pub verdicts: HashMap<Endpoint, Verdict>,
     /// By node.
     pub disks: HashMap<String, Vec<Value>>,
@@ -50,11 +53,12 @@ pub struct Past {
 }
 
 impl Shared {
-    pub fn new(api: Api, chosen: Chosen, given_namespace: Option<String>) -> Self {
+    pub fn new(api: Api, chosen: Chosen, given_namespace: Option<String>, port_source: Option<PortSource>) -> Self {
         Self {
             api,
             chosen,
             given_namespace,
+            port_source,
             board: Board::default(),
             changed: Notify::new(),
             picture: watch::Sender::new(None),

@@ -19,6 +19,7 @@ mod kind;
 mod lines;
 mod problem;
 pub mod read;
+pub mod published;
 mod reasons;
 mod rules;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 mod objects;
 mod parse;
+pub mod published;
 mod reach;
 mod samples;
 mod session;

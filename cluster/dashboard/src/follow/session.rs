@@ -68,6 +68,7 @@ async fn follow(shared: &Arc<Shared>, tasks: &mut JoinSet<()>) {
     spawn_in(tasks, samples::requests(shared.clone()));
     spawn_in(tasks, samples::usage(shared.clone()));
     spawn_in(tasks, samples::disks(shared.clone()));
+    spawn_in(tasks, super::published::follow(shared.clone()));
     spawn_in(tasks, reach::follow(shared.clone()));
     spawn_in(tasks, gather_evidence(shared.clone()));
     let user = user(shared).await.unwrap_or_default();

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use diagnosis::fields::{elements, namespace, text};
+use diagnosis::published::web_scheme;
 use diagnosis::{Kind, Reference};
 use serde::Serialize;
 use serde_json::Value;
@@ -122,6 +123,10 @@ fn of_ingress(facts: &Facts, ingress: &Value) -> Vec<Location> {
         let mut ports = proxy_ports(facts, usual);
         if !is_built_in {
             ports.insert(0, usual);
+            // As in kind's guide, where the controller has the node's ports.
+            if let Some(published) = facts.published.iter().find(|it| it.node_port == usual) {
+                ports.insert(0, published.socket.port());
+            }
         }
         let addresses = addresses(&ingress["status"]["loadBalancer"]["ingress"]);
         let endpoint =
@@ -211,12 +216,12 @@ fn of_service(facts: &Facts, service: &Value) -> Vec<Location> {
     let balancers = addresses(&service["status"]["loadBalancer"]["ingress"]);
     let locations = elements(&service["spec"]["ports"]).iter().filter_map(|entry| {
         let number = port(&entry["port"]).filter(|_| entry["protocol"] == "TCP")?;
-        let label = entry["appProtocol"].as_str().unwrap_or(text(entry, "/name"));
         // A database would log each try as a failed login.
-        let is_web = label.contains("http")
-            || label.starts_with("web")
-            || matches!(number, 80 | 443 | 3000 | 5000 | 8000..=8999);
-        let endpoint = if balancers.is_empty() {
+        let scheme = web_scheme(entry)?;
+        let published = facts.published.iter().find(|it| it.leads_to(&facts.state, service, entry));
+        let endpoint = if let Some(socket) = published.map(|it| it.socket) {
+            Endpoint { host: None, addresses: vec![socket.ip().to_string()], is_on_servers: false, ports: vec![socket.port()] }
+        } else if balancers.is_empty() {
             let ports = vec![port(&entry["nodePort"])?];
             let addresses = facts
                 .state
@@ -233,9 +238,9 @@ fn of_service(facts: &Facts, service: &Value) -> Vec<Location> {
                 ports: vec![number],
             }
         };
-        is_web.then(|| Location {
+        Some(Location {
             endpoint,
-            is_tls: label.contains("https") || matches!(number, 443 | 8443),
+            is_tls: scheme == "https",
             path: "/".to_owned(),
         })
     });
@@ -282,6 +287,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_published_node_port_has_the_url_of_the_machine() {
+        let socket = SocketAddr::from(([127, 0, 0, 1], 8080));
+        let published = vec![diagnosis::published::Published { socket, node_port: 30080 }];
+        let facts = Facts { published, ..Facts::default() };
+        let service = json!({"spec": {"ports": [{"port": 80, "nodePort": 30080, "protocol": "TCP"}]}});
+        assert_eq!(of_service(&facts, &service)[0].url(None).url, "http://127.0.0.1:8080/");
+    }
 
     #[test]
     fn a_rule_gets_the_scheme_and_the_port_that_serve_it() {

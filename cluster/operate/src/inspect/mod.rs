@@ -16,6 +16,7 @@ mod log_source;
 pub mod logs;
 mod machine;
 pub(crate) mod objects;
+pub mod published;
 mod redaction;
 pub(crate) mod report;
 mod rows;

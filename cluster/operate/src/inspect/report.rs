@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::disk::{self, Disk};
 use super::machine::{self, Machine};
-use super::{objects, rows};
+use super::{objects, published, rows};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -139,6 +139,7 @@ pub fn gather(cluster: &LocalCluster, audience: Audience) -> Report {
         }
     }
     rows::fill(&mut report, &state, &commands);
+    published::add_urls(&mut report, &state, path);
     rows::add_addresses(&mut report, &state, path);
     report
 }
