@@ -112,7 +112,9 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Scheduler(options) => alone::component::run_scheduler(*options),
         Command::Explain(arguments) => alone::explain::run(&arguments),
         #[cfg(feature = "node")]
-        Command::Dashboard(arguments) => dashboard::run(&arguments, Some(operate::inspect::published::read)),
+        Command::Dashboard(arguments) => {
+            dashboard::run(&arguments, Some(operate::inspect::published::read))
+        }
         #[cfg(not(feature = "node"))]
         Command::Dashboard(arguments) => dashboard::run(&arguments, None),
         Command::History(arguments) => history::history(&arguments),

@@ -53,7 +53,12 @@ pub struct Past {
 }
 
 impl Shared {
-    pub fn new(api: Api, chosen: Chosen, given_namespace: Option<String>, port_source: Option<PortSource>) -> Self {
+    pub fn new(
+        api: Api,
+        chosen: Chosen,
+        given_namespace: Option<String>,
+        port_source: Option<PortSource>,
+    ) -> Self {
         Self {
             api,
             chosen,

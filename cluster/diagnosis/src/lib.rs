@@ -18,8 +18,8 @@ mod infrastructure;
 mod kind;
 mod lines;
 mod problem;
-pub mod read;
 pub mod published;
+pub mod read;
 mod reasons;
 mod rules;
 #[cfg(test)]

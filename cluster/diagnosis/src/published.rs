@@ -18,7 +18,9 @@ pub struct Published {
 impl Published {
     /// True if it leads to this entry of a Service's ports: by its node port, or by a load balancer on the nodes.
     pub fn leads_to(&self, state: &State, service: &Value, entry: &Value) -> bool {
-        let is_of_node = |balancer: &Value| state.all(Kind::Node).any(|node| balancer["ip"] == crate::internal_address(node));
+        let is_of_node = |balancer: &Value| {
+            state.all(Kind::Node).any(|node| balancer["ip"] == crate::internal_address(node))
+        };
         let balancers = elements(&service["status"]["loadBalancer"]["ingress"]);
         let is_balanced = entry["port"] == self.node_port && balancers.iter().any(is_of_node);
         entry["protocol"] == "TCP" && (entry["nodePort"] == self.node_port || is_balanced)
@@ -40,7 +42,9 @@ impl Published {
         for pod in state.all(Kind::Pod).filter(|pod| !has_ended(pod)) {
             let containers = elements(&pod["spec"]["containers"]).iter();
             let mut entries = containers.flat_map(|container| elements(&container["ports"]));
-            if let Some(entry) = entries.find(|it| it["hostPort"] == self.node_port && it["protocol"] == "TCP") {
+            if let Some(entry) =
+                entries.find(|it| it["hostPort"] == self.node_port && it["protocol"] == "TCP")
+            {
                 return (web_scheme(entry), format!("host port {}", self.node_port));
             }
         }
@@ -58,7 +62,9 @@ fn scheme(label: &str, number: u64) -> Option<&'static str> {
     if label.contains("https") || matches!(number, 443 | 8443) {
         return Some("https");
     }
-    let is_web = label.contains("http") || label.starts_with("web") || matches!(number, 80 | 3000 | 5000 | 8000..=8999);
+    let is_web = label.contains("http")
+        || label.starts_with("web")
+        || matches!(number, 80 | 3000 | 5000 | 8000..=8999);
     is_web.then_some("http")
 }
 
@@ -73,7 +79,10 @@ mod tests {
         let port = |port: u16| json!({"port": port, "nodePort": 30000 + port, "protocol": "TCP"});
         let metadata = json!({"namespace": "shop", "name": "web"});
         let mut state = State::default();
-        state.replace(Kind::Service, vec![json!({"metadata": metadata, "spec": {"ports": [port(80), port(25)]}})]);
+        state.replace(
+            Kind::Service,
+            vec![json!({"metadata": metadata, "spec": {"ports": [port(80), port(25)]}})],
+        );
         for (node_port, expected) in [
             (30080, "http://127.0.0.1:81 (Service shop/web)"),
             (30025, "tcp://127.0.0.1:81 (Service shop/web)"),

@@ -16,12 +16,15 @@ pub fn prefer_upstream(problem: &mut Problem, state: &State) {
 
 fn upstream<'a>(kind: Kind, object: &'a Value, own: &str) -> Option<&'a str> {
     match (kind, own.strip_suffix("NotFound")?) {
-        (Kind::Pod, "Secret" | "ConfigMap" | "Key" | "PersistentVolumeClaim") => Some(of_pod(object)),
+        (Kind::Pod, "Secret" | "ConfigMap" | "Key" | "PersistentVolumeClaim") => {
+            Some(of_pod(object))
+        }
         (Kind::Pod, "Node") => Some("Pending"),
         _ => {
             let parents = elements(&object["status"]["parents"]).iter();
             let mut conditions = parents.flat_map(|parent| elements(&parent["conditions"]));
-            conditions.find(|it| it["type"] == "ResolvedRefs" && it["status"] == "False")?["reason"].as_str()
+            conditions.find(|it| it["type"] == "ResolvedRefs" && it["status"] == "False")?["reason"]
+                .as_str()
         }
     }
 }

@@ -123,7 +123,12 @@ async fn go_on_alone(data_dir: &Path, name: &str) -> anyhow::Result<()> {
     let forgotten = Roster(store.clone()).keep_only(name).await;
     store.shutdown().await;
     forgotten?;
-    State::update(data_dir, |state| (state.others, state.is_removed) = (Vec::new(), false))
+    State::update(data_dir, |state| {
+        if !state.others.is_empty() {
+            state.abandoned = std::mem::take(&mut state.others);
+        }
+        state.is_removed = false;
+    })
 }
 
 async fn check_others_are_lost(data_dir: &Path, name: &str) -> anyhow::Result<()> {

@@ -17,6 +17,9 @@ pub struct State {
     /// URLs of the other servers. With them, a server that has lost its store joins again and does not
     /// found an empty cluster that its agents would believe.
     pub others: Vec<String>,
+    /// URLs of the servers that the last recovery has given up. If they return, they are a second cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub abandoned: Vec<String>,
     pub has_joined: bool,
     /// True from a join until it asks for its vote. The store then has nothing that the others lack.
     pub has_no_vote: bool,

@@ -21,7 +21,9 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 const PROBED_PORT: u16 = 9;
 
 /// Answers with the result of [`reaches`] for each target.
-pub(super) async fn probe(Path((source, targets)): Path<(Ipv4Addr, String)>) -> Result<Json<Vec<Option<bool>>>, Refusal> {
+pub(super) async fn probe(
+    Path((source, targets)): Path<(Ipv4Addr, String)>,
+) -> Result<Json<Vec<Option<bool>>>, Refusal> {
     let targets = parse_targets(&targets).ok_or_else(|| {
         (StatusCode::BAD_REQUEST, format!("up to {MAX_TARGETS} IPv4 addresses of other nodes are expected, with commas between them"))
     })?;
@@ -33,8 +35,10 @@ pub(super) async fn probe(Path((source, targets)): Path<(Ipv4Addr, String)>) -> 
 }
 
 fn parse_targets(list: &str) -> Option<Vec<Ipv4Addr>> {
-    let targets: Vec<Ipv4Addr> = list.split(',').map(|one| one.parse().ok()).collect::<Option<_>>()?;
-    let is_local = |one: &Ipv4Addr| one.is_loopback() || one.is_link_local() || one.is_unspecified();
+    let targets: Vec<Ipv4Addr> =
+        list.split(',').map(|one| one.parse().ok()).collect::<Option<_>>()?;
+    let is_local =
+        |one: &Ipv4Addr| one.is_loopback() || one.is_link_local() || one.is_unspecified();
     (targets.len() <= MAX_TARGETS && !targets.iter().any(is_local)).then_some(targets)
 }
 
@@ -62,7 +66,8 @@ mod tests {
     fn targets_are_a_few_addresses_of_other_hosts() {
         let list = |count: usize| vec!["10.244.1.1"; count].join(",");
         assert!(parse_targets(&list(MAX_TARGETS)).is_some());
-        for refused in [list(MAX_TARGETS + 1).as_str(), "", "worker", "10.244.1.1:80", "127.0.0.1"] {
+        for refused in [list(MAX_TARGETS + 1).as_str(), "", "worker", "10.244.1.1:80", "127.0.0.1"]
+        {
             assert_eq!(parse_targets(refused), None, "{refused}");
         }
     }

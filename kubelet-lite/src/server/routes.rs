@@ -10,8 +10,8 @@ use axum::routing::{any, get, post};
 use tokio::sync::watch;
 
 use super::{
-    Refusal, certificates, configz, listeners, local_volumes, logs, metrics, pod_network, pods, stats, streams,
-    system_logs,
+    Refusal, certificates, configz, listeners, local_volumes, logs, metrics, pod_network, pods,
+    stats, streams, system_logs,
 };
 use crate::kubelet::NodeHandle;
 use crate::pod::handle::Handle;

@@ -27,7 +27,9 @@ impl PortSource {
         let listed = Places::of_user().and_then(|places| places.list()).unwrap_or_default();
         let beside = kubeconfigs.iter().map(|file| files::parent(file).to_owned());
         let mut all = beside.chain(listed.into_iter().map(|cluster| cluster.data_dir));
-        let data_dir = all.find(|path| data_dir::running(path).is_some_and(|it| it.apiserver == url.trim_end_matches('/')))?;
+        let data_dir = all.find(|path| {
+            data_dir::running(path).is_some_and(|it| it.apiserver == url.trim_end_matches('/'))
+        })?;
         Some(Self { data_dir, read })
     }
 }

@@ -220,7 +220,12 @@ fn of_service(facts: &Facts, service: &Value) -> Vec<Location> {
         let scheme = web_scheme(entry)?;
         let published = facts.published.iter().find(|it| it.leads_to(&facts.state, service, entry));
         let endpoint = if let Some(socket) = published.map(|it| it.socket) {
-            Endpoint { host: None, addresses: vec![socket.ip().to_string()], is_on_servers: false, ports: vec![socket.port()] }
+            Endpoint {
+                host: None,
+                addresses: vec![socket.ip().to_string()],
+                is_on_servers: false,
+                ports: vec![socket.port()],
+            }
         } else if balancers.is_empty() {
             let ports = vec![port(&entry["nodePort"])?];
             let addresses = facts
@@ -238,11 +243,7 @@ fn of_service(facts: &Facts, service: &Value) -> Vec<Location> {
                 ports: vec![number],
             }
         };
-        Some(Location {
-            endpoint,
-            is_tls: scheme == "https",
-            path: "/".to_owned(),
-        })
+        Some(Location { endpoint, is_tls: scheme == "https", path: "/".to_owned() })
     });
     locations.collect()
 }
@@ -293,7 +294,8 @@ mod tests {
         let socket = SocketAddr::from(([127, 0, 0, 1], 8080));
         let published = vec![diagnosis::published::Published { socket, node_port: 30080 }];
         let facts = Facts { published, ..Facts::default() };
-        let service = json!({"spec": {"ports": [{"port": 80, "nodePort": 30080, "protocol": "TCP"}]}});
+        let service =
+            json!({"spec": {"ports": [{"port": 80, "nodePort": 30080, "protocol": "TCP"}]}});
         assert_eq!(of_service(&facts, &service)[0].url(None).url, "http://127.0.0.1:8080/");
     }
 

@@ -151,7 +151,9 @@ fn broken_pairs(findings: &mut Findings, reached: &[&NodeProbe]) {
             broken.entry(&other.name).or_default().insert(&probe.name);
         }
     }
-    let Some((worst, others)) = broken.iter().rev().max_by_key(|(_, others)| others.len()) else { return };
+    let Some((worst, others)) = broken.iter().rev().max_by_key(|(_, others)| others.len()) else {
+        return;
+    };
     no_packets(findings, worst, worst, &Vec::from_iter(others.iter().copied()));
     if let Some(problem) = findings.problems.last_mut() {
         problem.similar = broken.len().saturating_sub(others.len() + 1);

@@ -13,7 +13,11 @@ const NEARLY_FULL_PERCENT: u64 = 90;
 const LEAST_FREE_DISK_BYTES: u64 = 64 << 20;
 
 pub(super) fn check(findings: &mut Findings) {
-    if !split(findings) && !lost_quorum(findings) {
+    let known = findings.problems.len();
+    if split(findings) || lost_quorum(findings) {
+        // It stops the whole cluster, so it comes before the single nodes.
+        findings.problems.rotate_left(known);
+    } else {
         lost_members(findings);
     }
     let facts = findings.facts;

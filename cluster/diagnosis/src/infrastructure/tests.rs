@@ -107,7 +107,7 @@ fn a_lost_server_is_one_line_and_so_is_a_lost_quorum() {
     world.lose(1);
     world.nodes.clear();
     world.server(0).store_fault = Some("no leader".into());
-    world.shows("node c: CutOff, store: Unavailable");
+    world.shows("store: Unavailable, node c: CutOff");
 }
 
 #[test]

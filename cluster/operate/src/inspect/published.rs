@@ -25,7 +25,10 @@ pub fn read(data_dir: &Path) -> anyhow::Result<Vec<Published>> {
             address => address,
         };
         if port.protocol == Protocol::Tcp {
-            all.push(Published { socket: SocketAddr::new(address, port.host_port), node_port: port.node_port });
+            all.push(Published {
+                socket: SocketAddr::new(address, port.host_port),
+                node_port: port.node_port,
+            });
         }
     }
     Ok(all)
@@ -36,7 +39,11 @@ pub(super) fn add_urls(report: &mut Report, state: &State, data_dir: &Path) {
         return;
     }
     match read(data_dir) {
-        Ok(ports) => report.addresses.extend(ports.iter().map(|port| Address::new("URL", port.describe(state)))),
-        Err(error) => report.unchecked.push(Unchecked::new("the URLs of published ports", &format!("{error:#}"))),
+        Ok(ports) => report
+            .addresses
+            .extend(ports.iter().map(|port| Address::new("URL", port.describe(state)))),
+        Err(error) => report
+            .unchecked
+            .push(Unchecked::new("the URLs of published ports", &format!("{error:#}"))),
     }
 }

@@ -67,7 +67,9 @@ pub(super) fn text(report: &Report) -> String {
     lines.extend(labelled("Nodes", nodes(&report.nodes), MAX_ROWS));
     lines.extend(labelled("Internals", internals(report).into_iter().collect(), 1));
     lines.extend(labelled("Store", members(&report.store), MAX_ROWS));
-    let budget = report.memory_budget_bytes.map(|bytes| format!("a budget of {} for caches", Budget::from_bytes(bytes)));
+    let budget = report
+        .memory_budget_bytes
+        .map(|bytes| format!("a budget of {} for caches", Budget::from_bytes(bytes)));
     lines.extend(labelled("Memory", budget.into_iter().collect(), 1));
     lines.extend(labelled("Disk", report.disk.rows(), MAX_ROWS));
     lines.extend(labelled("History", report.history.iter().map(history::reach).collect(), 1));
@@ -162,7 +164,9 @@ fn internals(report: &Report) -> Option<String> {
     if let Some((used, quota)) = store.used_bytes.zip(store.quota_bytes) {
         facts.push(format!("store {} of {}", output::size(used), output::size(quota)));
     }
-    if let Some(leader) = store.leader.as_ref().filter(|_| store.members.len() > 1) {
+    let leaders = store.members.iter().filter(|member| member.role == "leader").count();
+    if let Some(leader) = store.leader.as_ref().filter(|_| store.members.len() > 1 && leaders == 1)
+    {
         facts.push(format!("{leader} leads {} members", store.members.len()));
     }
     (!facts.is_empty()).then(|| facts.join(", "))
@@ -219,7 +223,8 @@ mod tests {
 
     #[test]
     fn the_json_has_problems_only_if_the_command_fails() {
-        let warning = Problem::new("store", "QuotaNearlyFull", "", "").ranked(diagnosis::Rank::Warning);
+        let warning =
+            Problem::new("store", "QuotaNearlyFull", "", "").ranked(diagnosis::Rank::Warning);
         let mut report = Report { problems: vec![warning], ..Report::default() };
         for faults in [0, 1] {
             let json = serde_json::to_value(&report).unwrap();

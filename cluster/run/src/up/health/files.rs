@@ -41,7 +41,11 @@ pub fn add_certificates(server: &mut Server, data_dir: &Path) {
 }
 
 pub(super) fn certificate(name: &str, validity: Validity) -> Certificate {
-    Certificate { name: name.to_owned(), not_before: validity.not_before.unix_timestamp(), not_after: validity.not_after.unix_timestamp() }
+    Certificate {
+        name: name.to_owned(),
+        not_before: validity.not_before.unix_timestamp(),
+        not_after: validity.not_after.unix_timestamp(),
+    }
 }
 
 fn read_validity(path: &Path) -> anyhow::Result<Validity> {
@@ -78,6 +82,13 @@ mod tests {
         std::fs::write(Entry::LastBackup.at(path), "{").unwrap();
         let server = Server { member: Some(Member::default()), ..Server::default() };
         let skipped: Vec<String> = with_files(server, path).skipped.into_keys().collect();
-        assert_eq!(skipped, ["the certificate kubelet-client", "the free space of the store's disk", "the last backup"]);
+        assert_eq!(
+            skipped,
+            [
+                "the certificate kubelet-client",
+                "the free space of the store's disk",
+                "the last backup"
+            ]
+        );
     }
 }

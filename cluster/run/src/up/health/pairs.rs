@@ -34,18 +34,26 @@ pub(super) async fn probe(admin: &kube::Client, peers: &[Peer]) -> Vec<Outcome> 
 /// Adds the outcomes to the server's own probes.
 pub(super) fn record(probes: &mut Probes, peers: &[Peer], outcomes: Vec<Outcome>) {
     for (peer, outcome) in peers.iter().zip(outcomes) {
-        let Some(node) = probes.nodes.iter_mut().find(|node| node.name == peer.name) else { continue };
+        let Some(node) = probes.nodes.iter_mut().find(|node| node.name == peer.name) else {
+            continue;
+        };
         match outcome {
             Ok(unreached) => node.unreached = unreached,
             // The silent kubelet is a problem of its own.
             Err(_) if node.kubelet_fault.is_some() => {}
             Err(error) => {
-                probes.skipped.insert(format!("the network from {} to other nodes", peer.name), client::readable(&*error));
+                probes.skipped.insert(
+                    format!("the network from {} to other nodes", peer.name),
+                    client::readable(&*error),
+                );
             }
         }
     }
     if peers.len() / 2 > MAX_TARGETS {
-        probes.skipped.insert("the network between all pairs of nodes".to_owned(), format!("each node probes only {MAX_TARGETS} others"));
+        probes.skipped.insert(
+            "the network between all pairs of nodes".to_owned(),
+            format!("each node probes only {MAX_TARGETS} others"),
+        );
     }
 }
 
@@ -59,14 +67,28 @@ async fn ask(admin: &kube::Client, peer: &Peer, targets: Vec<&Peer>) -> Outcome 
         return Ok(Vec::new());
     }
     let addresses: Vec<String> = targets.iter().map(|target| target.gateway.to_string()).collect();
-    let path = format!("/api/v1/nodes/{}/proxy/podNetwork/{}/{}", peer.name, peer.gateway, addresses.join(","));
+    let path = format!(
+        "/api/v1/nodes/{}/proxy/podNetwork/{}/{}",
+        peer.name,
+        peer.gateway,
+        addresses.join(",")
+    );
     let request = Request::get(path).body(Vec::new())?;
-    let answer = match timeout(TIMEOUT, admin.request_text(request)).await.ok().context("no answer in time")? {
-        Err(kube::Error::Api(status)) if status.code == 404 => anyhow::bail!("its kubelet is upstream's, or of an earlier release"),
+    let answer = match timeout(TIMEOUT, admin.request_text(request))
+        .await
+        .ok()
+        .context("no answer in time")?
+    {
+        Err(kube::Error::Api(status)) if status.code == 404 => {
+            anyhow::bail!("its kubelet is upstream's, or of an earlier release")
+        }
         answer => answer?,
     };
     let results: Vec<Option<bool>> = serde_json::from_str(&answer)?;
-    anyhow::ensure!(results.len() == targets.len() && !results.contains(&None), "its kubelet has no address in the pods' network");
+    anyhow::ensure!(
+        results.len() == targets.len() && !results.contains(&None),
+        "its kubelet has no address in the pods' network"
+    );
     let failed = targets.iter().zip(results).filter(|(_, result)| *result == Some(false));
     Ok(failed.map(|(target, _)| target.name.clone()).collect())
 }
@@ -79,8 +101,11 @@ mod tests {
     fn all_pairs_are_probed_or_the_survey_says_otherwise() {
         for count in 1..30 {
             let asks = |one: usize, other: usize| targets(one, count).any(|it| it == other);
-            let is_whole = (0..count).all(|one| (0..one).all(|other| asks(one, other) || asks(other, one)));
-            let peers: Vec<_> = (0..count).map(|number| Peer { name: number.to_string(), gateway: Ipv4Addr::LOCALHOST }).collect();
+            let is_whole =
+                (0..count).all(|one| (0..one).all(|other| asks(one, other) || asks(other, one)));
+            let peers: Vec<_> = (0..count)
+                .map(|number| Peer { name: number.to_string(), gateway: Ipv4Addr::LOCALHOST })
+                .collect();
             let mut probes = Probes::default();
             record(&mut probes, &peers, Vec::new());
             assert_eq!(probes.skipped.is_empty(), is_whole, "{count}");

@@ -8,11 +8,11 @@ use axum::http::Request;
 use certs::cluster::validity_of_pem;
 use futures::future::join_all;
 use jiff::Timestamp;
+use kubelet_lite::server::pod_network::reaches;
 use local::health::{FailedOrder, NodeProbe, Probes};
 use local::kubernetes::{elements, text};
 use proxy::https::acme;
 use serde_json::Value;
-use kubelet_lite::server::pod_network::reaches;
 use tokio::time::timeout;
 
 use super::files::certificate;
