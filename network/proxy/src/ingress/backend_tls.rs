@@ -17,6 +17,7 @@ const SECRET: &str = "proxy-ssl-secret";
 pub struct TlsOptions {
     name: Option<Arc<str>>,
     tls: BackendTls,
+    pub has_client_certificate: bool,
 }
 
 impl TlsOptions {
@@ -52,7 +53,7 @@ impl TlsOptions {
         let tls = linker.keys.client(trust.as_ref(), identity);
         let tls =
             tls.map_err(|why| format!("the annotations {NGINX}proxy-ssl-* cannot be used: {why}"))?;
-        Ok(Some(Self { name, tls }))
+        Ok(Some(Self { name, tls, has_client_certificate: identity.is_some() }))
     }
 
     pub fn apply(&self, way: &mut Way) {

@@ -88,6 +88,10 @@ const NO_MAIN: CanaryRefusal =
     ("NoMainIngress", "create an Ingress that is no canary and has the same host, path and type");
 const SECOND_CANARY: CanaryRefusal =
     ("Conflict", "the rule has an older canary; remove one of the two");
+const FOREIGN_CREDENTIALS: CanaryRefusal = (
+    "Conflict",
+    "the main Ingress sends a client certificate or a snippet's headers; move the canary to its namespace",
+);
 const OWN_RESTRICTIONS: CanaryRefusal =
     ("UnenforcedRestriction", "only the restrictions of the main Ingress apply; set them there");
 
@@ -311,6 +315,9 @@ impl<B: PartialEq> Rule<B> {
     fn set_canary(&self, canary: Canary<B>, access: &Access) -> Result<(), CanaryRefusal> {
         if access.is_restricted() && self.settings.access.as_ref() != Some(access) {
             return Err(OWN_RESTRICTIONS);
+        }
+        if canary.namespace != self.ingress.namespace && self.settings.may_send_credentials() {
+            return Err(FOREIGN_CREDENTIALS);
         }
         self.canary.set(canary).map_err(|_| SECOND_CANARY)
     }

@@ -172,6 +172,38 @@ async fn check_world(world: &World, request: &str, expected: &str) {
 }
 
 #[tokio::test]
+async fn only_a_canary_of_the_same_namespace_gets_the_credentials_of_the_main_ingress() {
+    let canary = "canary=true|canary-weight=100";
+    let token = "configuration-snippet=proxy_set_header Token t;";
+    let certificate = "backend-protocol=HTTPS|proxy-ssl-secret=client";
+    let pair = Authority::generate("own").unwrap().issue(&Leaf::client("proxy", None)).unwrap();
+    let [chain, key] = [pair.certificate, pair.key].map(|pem| BASE64.encode(pem.as_bytes()));
+    let secret = json!({"tls.crt": chain, "tls.key": key});
+    for (main, is_foreign, is_refused, expected) in [
+        (token, true, true, Some("200|x-user: a|got-token: t")),
+        (token, false, false, Some("200|x-user: b|got-token: t")),
+        ("upstream-vhost=v|server-snippet=add_header A b;", true, false, Some("200|x-user: tenant")),
+        (certificate, true, true, None),
+        (certificate, false, false, None),
+        ("backend-protocol=HTTPS", true, false, None),
+    ] {
+        let mut world = site(main).await;
+        world.add("Secret ns/client {}")["data"] = secret.clone();
+        if is_foreign {
+            add_tenant(&mut world, canary, "h.test/").await;
+        } else {
+            add(&mut world, canary, "h.test/", "b");
+        }
+        let faults = world.build().faults;
+        let reasons = Vec::from_iter(faults.iter().map(|it| it.reason));
+        assert_eq!(reasons, Vec::from_iter(is_refused.then_some("Conflict")), "{main}");
+        if let Some(expected) = expected {
+            check_world(&world, "GET /", expected).await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn another_namespace_approves_logins_only_on_a_host_of_its_own() {
     for (server, annotations, rule, request, expected) in [
         ("$host", "", "h.test/b/auth", "GET /", "500"),

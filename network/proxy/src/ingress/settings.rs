@@ -143,6 +143,13 @@ impl Settings {
         (settings, warnings)
     }
 
+    /// True if the backend gets a client certificate, or a header from a snippet, which may be a token.
+    pub fn may_send_credentials(&self) -> bool {
+        let is_address = |edit: &Edit| matches!(edit.name.as_str(), "host" | "x-forwarded-prefix");
+        self.backend_tls.as_ref().is_some_and(|tls| tls.has_client_certificate)
+            || !self.headers.request.iter().all(is_address)
+    }
+
     /// The properties of connections to a backend of the Ingress.
     pub fn way(&self, backend: &Backend) -> Way {
         let mut way = backend.way(self.scheme);
