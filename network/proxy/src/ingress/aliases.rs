@@ -62,13 +62,17 @@ pub fn insert(
 /// The further names that an Ingress asks for.
 pub fn names(ingress: &Ingress) -> Vec<String> {
     let annotations = Annotations(ingress);
-    let mut all =
-        annotations.get("server-alias").and_then(|it| host_names(it).ok()).unwrap_or_default();
+    let mut all = server_aliases(ingress);
     if annotations.get("from-to-www-redirect").map(boolean) == Some(Ok(true)) {
         let hosts = ingress.spec.rules.iter().map(|rule| rule.host.as_str());
         all.extend(hosts.filter(|host| is_plain(host)).map(www_twin));
     }
     all
+}
+
+/// The further names for the first host of an Ingress.
+pub fn server_aliases(ingress: &Ingress) -> Vec<String> {
+    Annotations(ingress).get("server-alias").and_then(|it| host_names(it).ok()).unwrap_or_default()
 }
 
 fn www_twin(host: &str) -> String {

@@ -18,7 +18,7 @@ use super::passwords::UserSecret;
 use super::pattern::{Identity, Pattern, source};
 use super::rewrite::Template;
 use super::settings::{Https, Settings};
-use super::tenants::{HostCheck, HostChecks, Tenants};
+use super::tenants::{ChosenNames, HostCheck, HostChecks, Tenants};
 use super::views::{self, Ingress, Target};
 use crate::edge::budget::Expressions;
 use crate::edge::expression::Steps;
@@ -33,6 +33,7 @@ pub struct Routes<B> {
     hosts: HashMap<String, Arc<Site<B>>>,
     default: Option<Arc<Rule<B>>>,
     pub tenants: Tenants,
+    chosen_names: ChosenNames,
 }
 
 #[derive(Default)]
@@ -51,6 +52,8 @@ struct Site<B> {
 
 pub struct Rule<B> {
     pub ingress: ObjectKey,
+    /// As the Ingress has it, so never an alias.
+    host: String,
     pub written: views::Path,
     pub pattern: Pattern,
     pub host_check: HostCheck,
@@ -74,6 +77,8 @@ pub enum Miss {
     Ambiguous,
     /// The path is too long for the expressions of its host.
     TooCostly,
+    /// The rule has `auth-url`, whose service may decide by the host, and another namespace has chosen that name.
+    ForeignAlias,
 }
 
 /// The reason and the message of an event.
@@ -117,6 +122,7 @@ impl<B: Default + PartialEq> Routes<B> {
             return warnings;
         }
         self.tenants.add(ingress);
+        self.chosen_names.add(ingress);
         let (settings, secured) = (Arc::new(settings), SecuredHosts::of(ingress));
         let mut new_rule = |(pattern, is_closed): (Pattern, bool),
                             host: &str,
@@ -128,6 +134,7 @@ impl<B: Default + PartialEq> Routes<B> {
             let https = if is_tls_only { Https::AllHosts } else { settings.https };
             Arc::new(Rule {
                 ingress: ObjectKey::of(ingress),
+                host: host.to_owned(),
                 written: path.clone(),
                 host_check,
                 pattern,
@@ -228,6 +235,11 @@ impl<B: Default + PartialEq> Routes<B> {
         let rule = rules.next().flatten().ok_or(Miss::NoRule)?;
         if rule.is_closed {
             return Err(Miss::Closed);
+        }
+        if rule.settings.access.as_ref().is_some_and(|access| access.auth_service.is_some())
+            && !self.chosen_names.has(&rule.ingress.namespace, &rule.host, host)
+        {
+            return Err(Miss::ForeignAlias);
         }
         let is_clear = rules.flatten().all(|other| Arc::ptr_eq(rule, other) || rule.is_like(other));
         is_clear.then(|| Arc::clone(rule)).ok_or(Miss::Ambiguous)

@@ -32,6 +32,10 @@ pub const CLOSED: Refusal = (
     StatusCode::FORBIDDEN,
     "the Ingress asks for a restriction that is not enforced; see its events\n",
 );
+const FOREIGN_ALIAS: Refusal = (
+    StatusCode::FORBIDDEN,
+    "this host is an alias from another namespace; add it to server-alias of the Ingress that has auth-url\n",
+);
 pub const NOT_ALLOWED: Refusal =
     (StatusCode::FORBIDDEN, "the Ingress does not allow this address\n");
 
@@ -45,6 +49,7 @@ pub fn find(routes: &Routes<Arc<Backend>>, asked: &Asked) -> Result<Option<Found
         Ok(rule) => Ok(Some(Found::Ingress(rule))),
         Err(Miss::NoRule) => Ok(None),
         Err(Miss::Closed) => Err(CLOSED),
+        Err(Miss::ForeignAlias) => Err(FOREIGN_ALIAS),
         Err(Miss::Ambiguous) => Err(AMBIGUOUS),
         Err(Miss::TooCostly) => Err(TOO_LONG),
     }

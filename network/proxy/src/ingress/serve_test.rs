@@ -204,11 +204,27 @@ async fn only_a_canary_of_the_same_namespace_gets_the_credentials_of_the_main_in
 }
 
 #[tokio::test]
+async fn a_login_is_asked_only_about_names_that_the_guarded_namespace_has_chosen() {
+    for (own, foreign, request, expected) in [
+        ("j.test", "i.test", "GET http://i.test/", "403"),
+        ("j.test", "*.k.test", "GET http://i.k.test/", "403"),
+        ("j.test", "i.test", "GET http://i.test/b", "200|x-user: b"),
+        ("j.test", "i.test", "GET http://j.test/", "200|got-x-user: b"),
+        ("j.test", "*.test", "GET /", "200|got-x-user: b"),
+        ("*.k.test", "i.k.test", "GET http://i.k.test/", "200|got-x-user: b"),
+    ] {
+        let mut world = site(&format!("{AUTH}|server-alias={own}")).await;
+        add_tenant(&mut world, &format!("server-alias={foreign}"), "h.test/elsewhere").await;
+        check_world(&world, request, expected).await;
+    }
+}
+
+#[tokio::test]
 async fn another_namespace_approves_logins_only_on_a_host_of_its_own() {
     for (server, annotations, rule, request, expected) in [
         ("$host", "", "h.test/b/auth", "GET /", "500"),
         ("h.test", "", "=h.test/b/auth", "GET /", "500"),
-        ("$host", "server-alias=i.test", "h.test/b/auth", "GET http://i.test/", "500"),
+        ("$host", "server-alias=i.test", "h.test/b/auth", "GET http://i.test/", "403"),
         ("$host", "canary=true|canary-weight=100", "h.test/b", "GET /|b: 401", "401"),
         ("$host", "", "h.test/elsewhere", "GET /", "200|got-x-user: b"),
         ("own.localhost", "", "own.localhost/", "GET /", "200|got-x-user: tenant"),

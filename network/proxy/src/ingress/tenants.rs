@@ -31,6 +31,29 @@ impl Tenants {
     }
 }
 
+/// For each name, the namespaces that want their rules served under it, each with the host of those rules.
+#[derive(Default)]
+pub struct ChosenNames(HashMap<String, HashSet<(String, String)>>);
+
+impl ChosenNames {
+    pub fn add(&mut self, ingress: &Ingress) {
+        let mut aliases = aliases::server_aliases(ingress);
+        for rule in ingress.spec.rules.iter().filter(|rule| !rule.host.is_empty()) {
+            // The first host takes all aliases.
+            for name in std::mem::take(&mut aliases).into_iter().chain([rule.host.clone()]) {
+                let choice = (namespace(ingress).to_owned(), rule.host.clone());
+                self.0.entry(name).or_default().insert(choice);
+            }
+        }
+    }
+
+    /// True if the namespace itself offers its rules for `host` under `name`.
+    pub fn has(&self, namespace: &str, host: &str, name: &str) -> bool {
+        let choice = (namespace.to_owned(), host.to_owned());
+        host.is_empty() || for_named_host(&self.0, name).any(|all| all.contains(&choice))
+    }
+}
+
 fn is_for_challenges(rule: &Rule) -> bool {
     rule.http.paths.iter().all(|path| path.path.starts_with(ACME_CHALLENGES))
 }
