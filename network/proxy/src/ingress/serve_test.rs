@@ -182,7 +182,12 @@ async fn only_a_canary_of_the_same_namespace_gets_the_credentials_of_the_main_in
     for (main, is_foreign, is_refused, expected) in [
         (token, true, true, Some("200|x-user: a|got-token: t")),
         (token, false, false, Some("200|x-user: b|got-token: t")),
-        ("upstream-vhost=v|server-snippet=add_header A b;", true, false, Some("200|x-user: tenant")),
+        (
+            "upstream-vhost=v|server-snippet=add_header A b;",
+            true,
+            false,
+            Some("200|x-user: tenant"),
+        ),
         (certificate, true, true, None),
         (certificate, false, false, None),
         ("backend-protocol=HTTPS", true, false, None),

@@ -77,6 +77,22 @@ impl Loopback {
         }
     }
 
+    /// True if a port is not open at its own number.
+    pub fn lacks_ports(&self) -> bool {
+        self.ports.values().any(|port| port.own.is_none())
+    }
+
+    /// Tries those ports again. True if one of them has a new address.
+    pub fn retry(&mut self, wanted: &[Frontend]) -> bool {
+        let mut has_changed = false;
+        for target in wanted {
+            let Some(Port { own: None, substitute }) = self.ports.get(target) else { continue };
+            let before = substitute.as_ref().map(|(address, _)| *address);
+            has_changed |= self.open(*target, wanted).address != before;
+        }
+        has_changed
+    }
+
     /// Opens the port of `target`, or a substitute that is not `wanted` itself. Idempotent.
     pub fn open(&mut self, target: Frontend, wanted: &[Frontend]) -> Opened {
         if self.ports.len() >= MAX_PORTS && !self.ports.contains_key(&target) {
@@ -139,6 +155,22 @@ mod tests {
     use network::Protocol::{Tcp, Udp};
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_retry_tells_of_a_change_only_when_the_port_has_become_free() {
+        let holder = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let own = holder.local_addr().unwrap();
+        let mut holder = Some(holder);
+        let wanted = [Frontend::new(own.ip(), own.port(), Tcp)];
+        let mut loopback = Loopback::new(Ipv4Addr::LOCALHOST);
+        assert!(loopback.open(wanted[0], &wanted).remark.is_some());
+        for (is_held, has_changed) in [(true, false), (false, true), (false, false)] {
+            drop(holder.take_if(|_| !is_held));
+            assert_eq!(loopback.retry(&wanted), has_changed, "{is_held}");
+            assert_eq!(loopback.lacks_ports(), is_held);
+        }
+        loopback.keep_only(&[]).await;
+    }
 
     #[test]
     fn a_substitute_is_no_other_port_of_the_address() {

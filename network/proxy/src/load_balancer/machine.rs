@@ -17,6 +17,7 @@ use super::allocator::{CONDITION, Reach, allocated, publish, watch};
 use super::loopback::{Loopback, frontends};
 use super::pool::{Assigned, Pool};
 use crate::Notices;
+use crate::model::Frontend;
 use crate::notices::{Fault, Reported};
 use crate::objects::by_age;
 use crate::views::Service;
@@ -44,6 +45,8 @@ struct Passes {
     notices: Notices,
     loopback: Option<Loopback>,
     assigned: Assigned,
+    /// The ports of all Services in the last pass.
+    wanted: Vec<Frontend>,
     reported: Reported,
 }
 
@@ -62,6 +65,7 @@ impl MachineBalancer {
                 client,
                 notices,
                 assigned: Assigned::new(),
+                wanted: Vec::new(),
                 reported: Reported::default(),
             };
             stop.run_until_cancelled(passes.follow()).await;
@@ -84,8 +88,20 @@ impl Passes {
             tokio::select! {
                 () = wake.notified() => {}
                 () = sleep(RETRY_PAUSE), if !is_done => {}
+                () = self.port_opened() => {}
             }
         }
+    }
+
+    /// Waits until a port that was refused opens. Without root that may never happen, so it asks the API nothing.
+    async fn port_opened(&mut self) {
+        while let Some(loopback) = self.loopback.as_mut().filter(|it| it.lacks_ports()) {
+            sleep(RETRY_PAUSE).await;
+            if loopback.retry(&self.wanted) {
+                return;
+            }
+        }
+        std::future::pending::<()>().await;
     }
 
     /// False if it has to be repeated although no Service changes.
@@ -112,7 +128,7 @@ impl Passes {
             fault.message += &format!(" (the default pool of these nodes is {first}-{last})");
         }
         // The ports come first, so that an address answers once a status has it.
-        is_done &= self.open_ports(&services, &mut faults).await;
+        self.open_ports(&services, &mut faults).await;
         self.reported.update(&self.notices, faults);
         for service in &services {
             let addresses = self.addresses(service);
@@ -144,12 +160,8 @@ impl Passes {
         self.loopback.iter().map(|loopback| loopback.address_for(inner)).chain([inner]).collect()
     }
 
-    /// False if a port is not open at its own number.
-    async fn open_ports(
-        &mut self,
-        services: &[Arc<Service>],
-        faults: &mut Vec<Fault<Service>>,
-    ) -> bool {
+    /// Adds a fault for each port that is not open at its own number.
+    async fn open_ports(&mut self, services: &[Arc<Service>], faults: &mut Vec<Fault<Service>>) {
         let mut owners = Vec::new();
         let mut wanted = Vec::new();
         for service in services {
@@ -160,7 +172,6 @@ impl Passes {
         if let Some(loopback) = &mut self.loopback {
             loopback.keep_only(&wanted).await;
         }
-        let known_faults = faults.len();
         let mut lines = Vec::new();
         for (frontend, service) in wanted.iter().zip(owners) {
             let mut address = Some(frontend.address);
@@ -181,7 +192,7 @@ impl Passes {
             );
         }
         self.balancer.listing.send_replace(lines);
-        faults.len() == known_faults
+        self.wanted = wanted;
     }
 }
 
