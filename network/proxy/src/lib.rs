@@ -25,6 +25,7 @@ pub mod model;
 mod netlink;
 mod nftables;
 mod notices;
+mod reminders;
 mod objects;
 pub mod policy;
 mod program;

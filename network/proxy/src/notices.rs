@@ -8,6 +8,8 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Resource;
 use tokio_util::sync::CancellationToken;
 
+use crate::reminders::Reminder;
+
 /// A fault of an object, with its reason for an event.
 pub struct Fault<K> {
     pub object: Arc<K>,
@@ -49,6 +51,12 @@ impl Notices {
 
     pub(crate) fn node_name(&self) -> &str {
         &self.node
+    }
+
+    /// Renews an event, and logs nothing.
+    pub(crate) fn remind(&self, reminder: &Reminder) {
+        let object = reminder.object.clone();
+        self.events.event_about(object, EventType::Warning, reminder.reason, reminder.message.clone());
     }
 
     pub(crate) fn about_node(&self, reason: &str, message: String) {

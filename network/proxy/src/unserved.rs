@@ -17,6 +17,7 @@ use crate::Notices;
 use crate::ingress::{Ingress, IngressClass, unserved};
 use crate::load_balancer;
 use crate::notices::{Fault, Reported};
+use crate::reminders::Reminders;
 use crate::objects::watch;
 use crate::views::Service;
 
@@ -72,6 +73,7 @@ async fn ingresses(
     wake.notified().await;
     let classes: Cache<IngressClass> = watch(client, Selectors::default(), &wake, stop);
     classes.synced().await;
+    let mut reminders = Reminders::default();
     loop {
         sleep(PASS_PAUSE).await;
         let mut faults = vec![];
@@ -79,8 +81,12 @@ async fn ingresses(
             let message = unserved(&object, &classes, is_on);
             faults.extend(message.map(|message| Fault { object, reason: "NoController", message }));
         }
+        reminders.update(&faults);
         reported.update(notices, faults);
-        wake.notified().await;
+        tokio::select! {
+            () = wake.notified() => {}
+            () = reminders.repeat(|it| notices.remind(it)) => {}
+        }
     }
 }
 

@@ -38,7 +38,10 @@ pub fn evidence(source: &dyn Source, state: &State, now: Timestamp) -> Evidence 
         .map(|it| format!("/namespaces/{}", encode(it)))
         .unwrap_or_default();
     match get::<Changes>(source, &format!("{PREFIX}{scope}/changes?{RECENT}")) {
-        Ok(changes) => evidence.changes = changes.items,
+        Ok(changes) => {
+evidence.has_all_changes = changes.recording && changes.before.is_none();
+evidence.changes = changes.items;
+}
         Err(error) => skip(&mut evidence, "recent changes", &error.why()),
     }
     complete_commands(source, &scope, &mut evidence);
@@ -47,7 +50,7 @@ pub fn evidence(source: &dyn Source, state: &State, now: Timestamp) -> Evidence 
     let is_mute = |node: &&Value| {
         !holds(node, "Ready")
             || state.infrastructure.is_silent(name(node))
-            || text(node, "/status/nodeInfo/containerRuntimeVersion").starts_with("hollow:")
+            || crate::is_simulated(node)
     };
     let mute: HashSet<&str> = state.all(Kind::Node).filter(is_mute).map(name).chain([""]).collect();
     let mut pods: Vec<&Value> = state

@@ -150,3 +150,20 @@ fn the_proxy_stands_in_for_an_absent_controller() {
         mentions(&shop, words, expected);
     }
 }
+
+#[test]
+fn a_refusal_stands_until_its_ingress_changes() {
+    for (changed, has_all_changes, problems, unchecked) in [(Some(90), false, 1, 0), (Some(30), true, 0, 0), (None, true, 1, 0), (None, false, 0, 1)] {
+        let reason = "UnenforcedRestriction";
+        let object = json!({"involvedObject": {"uid": "ingress shop/shop"}});
+        let mut shop = shop().event(60, reason, "403").with(Kind::Event, reason, object);
+        if let Some(seconds) = changed {
+            let change = json!({"kind": "Ingress", "namespace": "shop", "name": "shop", "id": 1, "time": ago(seconds)});
+            shop.0.evidence.changes.push(serde_json::from_value(change).unwrap());
+        }
+        shop.0.evidence.has_all_changes = has_all_changes;
+        let found = shop.diagnosis();
+        assert_eq!(found.problems.len(), problems, "{changed:?}");
+        assert_eq!(found.unchecked.len(), unchecked, "{changed:?}");
+    }
+}

@@ -26,6 +26,7 @@ use crate::model::Locality;
 use crate::notices::Reported;
 use crate::objects::{ensure, publication};
 use crate::policy::Gate;
+use crate::reminders::Reminders;
 use crate::sources::Sources;
 use crate::{Notices, gateway, ingress};
 
@@ -113,6 +114,7 @@ async fn run_controller(
 impl Controller {
     async fn follow(&mut self) {
         let (mut reported, mut builder) = (Reported::default(), Builder::default());
+        let mut reminders = Reminders::default();
         self.doors.forwarder.gate.known().await;
         let begun = std::time::Instant::now();
         loop {
@@ -135,6 +137,7 @@ impl Controller {
             self.table.send_replace(table);
             let is_open = self.doors.update((self.config.bridge_address, 0).into());
             self.doors.handover.serving.cancel();
+            reminders.update(&faults);
             reported.update(&self.notices, faults);
             let mut watched = HashSet::from([api_service()]);
             watched.extend(report.fronts.iter().map(|front| front.service_key()));
@@ -154,6 +157,7 @@ impl Controller {
             };
             tokio::select! {
                 () = next_pass => {}
+                () = reminders.repeat(|it| self.notices.remind(it)) => {}
                 () = self.follow_endpoints(&sources, &backends, &watched) => {}
             }
         }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use apiserver::history::api::Change;
 use base::order::Order;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -169,7 +170,7 @@ fn replaced_secret(context: &Context, ingress: &Value) -> Option<Finding> {
     (!is_certain || !is_ordered(ingress)).then(|| finding.undecided_if(true))
 }
 
-/// The proxy warns once, and takes nothing back. So a warning counts only if the history shows no change after it.
+/// The proxy repeats its warnings, but takes none back. So one counts only if the history shows no change after it.
 fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let subject = Reference::to(Kind::Ingress, ingress);
     let event = context.event(ingress, &REFUSALS)?;
@@ -177,15 +178,18 @@ fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let warned: Timestamp = text(event, "/lastTimestamp").parse().ok()?;
     let mut secrets = certificates(ingress);
     secrets.extend(passwords(ingress));
-    let mut changes = context.state.evidence.changes.iter().flat_map(parts);
+    let evidence = &context.state.evidence;
+let mut changes = evidence.changes.iter().flat_map(parts);
     let latest = changes
-        .find(|it| is_about(it, &subject) || secrets.iter().any(|secret| is_about(it, secret)))?;
-    let is_current = latest.time.parse::<Timestamp>().ok()?.as_second() <= warned.as_second();
+        .find(|it| is_about(it, &subject) || secrets.iter().any(|secret| is_about(it, secret)));
+let is_earlier = |change: &Change| change.time.parse::<Timestamp>().is_ok_and(|it| it.as_second() <= warned.as_second());
+let is_current = latest.is_none_or(is_earlier);
+let is_certain = evidence.has_all_changes || latest.or(evidence.changes.last()).is_some_and(is_earlier);
     // An absent object may have come within the same second.
     let is_of_absence =
         ["not exist", "not found", "is missing"].iter().any(|it| message.contains(it));
     (is_current && !is_of_absence)
-        .then(|| context.mistake(&subject, text(event, "/reason"), message).suspecting(secrets))
+        .then(|| context.mistake(&subject, text(event, "/reason"), message).suspecting(secrets).undecided_if(!is_certain))
 }
 
 /// `ingresses` are in the order of their creation.
