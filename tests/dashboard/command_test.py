@@ -152,6 +152,7 @@ class Guards(unittest.TestCase):
         self.addCleanup(page.updates.close)
         self.assertEqual({it["namespace"] for it in page.sees("applications")}, {"shop"})
         page.sees("applications", lambda it: "'http://shop.localhost:8080/', 'opens': True" in str(it))
+        self.assertIn(config["current-context"], page.sees("session")["kubectl"])
         for section in ("nodes", "store", "changes"):
             self.assertEqual(list(page.sees(section)), ["message"])
         self.assertEqual(page.status("/api/plan", {"change": 1}), 403)

@@ -133,7 +133,7 @@ fn undo(command: &Change, change: &Change, commands: &Commands) -> String {
     if !namespace.is_empty() && parts(command).all(|part| part.object.namespace == *namespace) {
         undo += &format!(" -n {}", local::quote(namespace));
     }
-    excerpt(&format!("{undo} {}", commands.choice))
+    crate::problem::whole_command(&format!("{undo} {}", commands.choice))
 }
 
 #[cfg(test)]

@@ -122,6 +122,25 @@ impl Commands {
         Self { kubectl: format!("kubectl {choice}"), choice }
     }
 
+    /// `coracle image` works on a data directory, and takes no kubeconfig.
+    pub(crate) fn import(&self, image: &str) -> String {
+        let choice = if self.is_local() { self.choice.as_str() } else { " # on the cluster's host" };
+        format!("coracle image import {} {choice}", local::quote(image))
+    }
+
+    /// `coracle explain` takes neither `--context` nor `--as`, which come first in a choice.
+    pub(crate) fn explain(&self, pod: &Reference) -> String {
+        if self.is_local() || self.choice.starts_with("--kubeconfig ") {
+            format!("coracle explain {} {}", pod.arguments(), self.choice)
+        } else {
+            self.on("describe", pod)
+        }
+    }
+
+    fn is_local(&self) -> bool {
+        self.choice.starts_with("--cluster ") || self.choice.starts_with("--data-dir ")
+    }
+
     /// A command of kubectl for one object, with a verb such as `describe`.
     pub fn on(&self, verb: &str, object: &Reference) -> String {
         format!("{} {verb} {}", self.kubectl, object.arguments())
@@ -168,6 +187,16 @@ mod tests {
         ] {
             let problem = Problem { object, rank, ..Problem::new("", reason, "", "") };
             assert_eq!(problem.is_fault(), expected, "{reason} {rank:?}");
+        }
+    }
+
+    #[test]
+    fn a_command_has_only_flags_that_it_takes() {
+        let pod = Reference::new(crate::Kind::Pod, "a", "b");
+        for (choice, imports, explains) in [("--cluster a", true, true), ("--kubeconfig a", false, true), ("--context=a", false, false), ("--as=b --cluster a", false, false)] {
+            let commands = Commands { kubectl: "kubectl".into(), choice: choice.into() };
+            assert_eq!(commands.import("app").contains(choice), imports, "{choice}");
+            assert_eq!(commands.explain(&pod).contains(choice), explains, "{choice}");
         }
     }
 

@@ -94,6 +94,11 @@ impl Access {
         let context = self.context.as_deref().or(current);
         let mut name = context.unwrap_or_default().to_owned();
         let mut flags: Vec<_> = self.user_flags().iter().map(|flag| local::quote(flag)).collect();
+        // The current context may be another cluster by the time that these flags are used.
+        let has_one_context = self.kubeconfig.is_some() && configs.iter().all(|it| it["contexts"][1].is_null());
+        if self.context.is_none() && !has_one_context {
+            flags.extend(current.map(|name| format!("--context {}", local::quote(name))));
+        }
         flags.extend(self.kubeconfig.as_deref().map(kubeconfig_flag));
         let mut kubectl = flags.clone();
         kubectl.insert(0, "kubectl".to_owned());

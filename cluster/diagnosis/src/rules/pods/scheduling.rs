@@ -49,7 +49,7 @@ impl Case<'_> {
         let message =
             format!("no node takes it: {cause} {}", self.details(cause, &nodes).join(" "));
         let explain =
-            format!("coracle explain {} {}", self.reference().arguments(), context.commands.choice);
+            context.commands.explain(&self.reference());
         let mut finding = self
             .failed(text(scheduled, "/reason"), &message)
             .command(&explain)

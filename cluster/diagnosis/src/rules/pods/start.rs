@@ -109,7 +109,7 @@ impl Case<'_> {
         let commands = self.context.commands;
         // The pod's author must not choose a flag of the reader's command.
         let command = if image.starts_with(|it: char| it.is_ascii_alphanumeric()) {
-            format!("coracle image import {} {}", local::quote(image), commands.choice)
+            commands.import(image)
         } else {
             commands.on("describe", &self.reference())
         };
