@@ -9,6 +9,7 @@
 
 mod clues;
 mod diagnosis;
+mod events;
 pub mod fields;
 mod finding;
 mod fold;
@@ -29,6 +30,7 @@ mod state;
 mod words;
 
 pub use diagnosis::{Diagnosis, Health, diagnose};
+pub use events::event_message;
 pub use graph::{Backend, Graph, backends};
 pub use infrastructure::{Infrastructure, MemberRow, StoreSummary, internal_address, is_simulated};
 pub use kind::{Kind, Reference};

@@ -125,7 +125,7 @@ fn events(state: &State, object: &Reference, pods: &[&Value]) -> Vec<Value> {
     let shown = newest(own.collect(), MAX_EVENTS).into_iter().map(|event| {
         json!({
             "time": last_seen(event), "object": involved(event).join("/"), "warning": event["type"] == "Warning",
-            "reason": excerpt(text(event, "/reason")), "message": excerpt(text(event, "/message")), "count": occurrences(event),
+            "reason": excerpt(text(event, "/reason")), "message": diagnosis::event_message(state, event), "count": occurrences(event),
         })
     });
     shown.collect()

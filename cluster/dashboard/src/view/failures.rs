@@ -55,7 +55,7 @@ impl Episodes {
             MAX_FAILURES,
         );
         let mut all: Vec<_> =
-            warnings.into_iter().map(Failure::from_event).chain(self.0.iter().cloned()).collect();
+            warnings.into_iter().map(|event| Failure::from_event(state, event)).chain(self.0.iter().cloned()).collect();
         all.order_by_key(|failure| Reverse(failure.time.parse::<Timestamp>().ok()));
         all
     }
@@ -79,7 +79,7 @@ impl Failure {
         }
     }
 
-    fn from_event(event: &Value) -> Self {
+    fn from_event(state: &State, event: &Value) -> Self {
         let [kind, namespace, name] = involved(event);
         let slash = if namespace.is_empty() { "" } else { "/" };
         Self {
@@ -87,7 +87,7 @@ impl Failure {
             subject: excerpt(&format!("{} {namespace}{slash}{name}", kind.to_lowercase())),
             namespace: excerpt(namespace),
             reason: excerpt(text(event, "/reason")),
-            message: excerpt(text(event, "/message")),
+            message: diagnosis::event_message(state, event),
             count: occurrences(event),
             source: "event",
             ended: None,

@@ -94,7 +94,12 @@ pub(crate) fn literal_secrets(pod: &Value) -> Vec<String> {
 
 /// The values of the Secrets that a pod uses, and of its variables whose names suggest a secret.
 pub fn secret_values(source: &dyn Source, pod: &Value) -> Result<Vec<String>, Error> {
-    read_secrets(source, pod, &mut Evidence::default())
+    // The rules leave out ephemeral containers, but their logs can be shown too.
+    let spec = serde_json::json!({"containers": pod["spec"]["ephemeralContainers"]});
+    let ephemeral = serde_json::json!({"metadata": pod["metadata"], "spec": spec});
+    let mut values = read_secrets(source, pod, &mut Evidence::default())?;
+    values.extend(read_secrets(source, &ephemeral, &mut Evidence::default())?);
+    Ok(values)
 }
 
 /// As [`secret_values`], and notes the keys with a trailing newline.
@@ -169,6 +174,22 @@ pub fn without_secrets(mut log: String, values: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    struct OneSecret;
+
+    impl Source for OneSecret {
+        fn fetch(&self, _: &str, _: &str) -> Result<String, Error> {
+            Ok(r#"{"data": {"word": "aHVudGVyMg=="}}"#.to_owned())
+        }
+    }
+
+    #[test]
+    fn the_secrets_of_all_kinds_of_containers_count() {
+        for list in ["containers", "initContainers", "ephemeralContainers"] {
+            let pod = serde_json::json!({"spec": {list: [{"envFrom": [{"secretRef": {"name": "s"}}]}]}});
+            assert!(secret_values(&OneSecret, &pod).unwrap().contains(&"hunter2".to_owned()), "{list}");
+        }
+    }
 
     #[test]
     fn no_value_stays_in_a_log() {
