@@ -124,7 +124,8 @@ impl Commands {
 
     /// `coracle image` works on a data directory, and takes no kubeconfig.
     pub(crate) fn import(&self, image: &str) -> String {
-        let choice = if self.is_local() { self.choice.as_str() } else { " # on the cluster's host" };
+        let choice =
+            if self.is_local() { self.choice.as_str() } else { " # on the cluster's host" };
         format!("coracle image import {} {choice}", local::quote(image))
     }
 
@@ -193,7 +194,12 @@ mod tests {
     #[test]
     fn a_command_has_only_flags_that_it_takes() {
         let pod = Reference::new(crate::Kind::Pod, "a", "b");
-        for (choice, imports, explains) in [("--cluster a", true, true), ("--kubeconfig a", false, true), ("--context=a", false, false), ("--as=b --cluster a", false, false)] {
+        for (choice, imports, explains) in [
+            ("--cluster a", true, true),
+            ("--kubeconfig a", false, true),
+            ("--context=a", false, false),
+            ("--as=b --cluster a", false, false),
+        ] {
             let commands = Commands { kubectl: "kubectl".into(), choice: choice.into() };
             assert_eq!(commands.import("app").contains(choice), imports, "{choice}");
             assert_eq!(commands.explain(&pod).contains(choice), explains, "{choice}");

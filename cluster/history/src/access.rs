@@ -95,7 +95,8 @@ impl Access {
         let mut name = context.unwrap_or_default().to_owned();
         let mut flags: Vec<_> = self.user_flags().iter().map(|flag| local::quote(flag)).collect();
         // The current context may be another cluster by the time that these flags are used.
-        let has_one_context = self.kubeconfig.is_some() && configs.iter().all(|it| it["contexts"][1].is_null());
+        let has_one_context =
+            self.kubeconfig.is_some() && configs.iter().all(|it| it["contexts"][1].is_null());
         if self.context.is_none() && !has_one_context {
             flags.extend(current.map(|name| format!("--context {}", local::quote(name))));
         }

@@ -56,7 +56,12 @@ impl Notices {
     /// Renews an event, and logs nothing.
     pub(crate) fn remind(&self, reminder: &Reminder) {
         let object = reminder.object.clone();
-        self.events.event_about(object, EventType::Warning, reminder.reason, reminder.message.clone());
+        self.events.event_about(
+            object,
+            EventType::Warning,
+            reminder.reason,
+            reminder.message.clone(),
+        );
     }
 
     pub(crate) fn about_node(&self, reason: &str, message: String) {

@@ -38,7 +38,13 @@ impl Reminders {
                 Some(_) => now,
                 None => now + INTERVAL,
             };
-            let reminder = Reminder { object: object.object_ref(&()), reason: fault.reason, message: fault.message.clone(), version, due };
+            let reminder = Reminder {
+                object: object.object_ref(&()),
+                reason: fault.reason,
+                message: fault.message.clone(),
+                version,
+                due,
+            };
             self.0.insert(id, reminder);
         }
     }
@@ -72,7 +78,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_fault_is_repeated_after_a_change_and_before_its_event_expires() {
         let mut reminders = Reminders::default();
-        for (version, minutes, expected) in [(Some("1"), 20, 0), (Some("1"), 20, 1), (Some("2"), 1, 1), (Some("2"), 60, 2), (None, 60, 0)] {
+        for (version, minutes, expected) in [
+            (Some("1"), 20, 0),
+            (Some("1"), 20, 1),
+            (Some("2"), 1, 1),
+            (Some("2"), 60, 2),
+            (None, 60, 0),
+        ] {
             let fault = version.map(|version| {
                 let mut object = Service::default();
                 object.metadata.resource_version = Some(version.to_owned());

@@ -17,8 +17,8 @@ use crate::Notices;
 use crate::ingress::{Ingress, IngressClass, unserved};
 use crate::load_balancer;
 use crate::notices::{Fault, Reported};
-use crate::reminders::Reminders;
 use crate::objects::watch;
+use crate::reminders::Reminders;
 use crate::views::Service;
 
 /// Pause before a pass. The other objects of a manifest arrive within it, and another server's status.

@@ -30,7 +30,7 @@ function nodeCard({ id, health, states, roles, addresses, version, cpu, memory, 
       "meters",
       meter("CPU", cpu, cores),
       meter("Memory", memory, bytes),
-      meter("Pods", { used: pods.used ?? pods.requested, capacity: pods.capacity }, number),
+      meter("Pods", { used: pods.used, capacity: pods.capacity }, number),
       disks.map((disk) => meter(disk.name, disk, bytes)),
     ),
   );

@@ -54,8 +54,11 @@ impl Episodes {
             state.all(Kind::Event).filter(|event| event["type"] == "Warning").collect(),
             MAX_FAILURES,
         );
-        let mut all: Vec<_> =
-            warnings.into_iter().map(|event| Failure::from_event(state, event)).chain(self.0.iter().cloned()).collect();
+        let mut all: Vec<_> = warnings
+            .into_iter()
+            .map(|event| Failure::from_event(state, event))
+            .chain(self.0.iter().cloned())
+            .collect();
         all.order_by_key(|failure| Reverse(failure.time.parse::<Timestamp>().ok()));
         all
     }

@@ -12,6 +12,8 @@ use super::{Picture, Series, id};
 
 pub fn nodes(picture: &Picture, series: &Series, now: Timestamp) -> Vec<Value> {
     let state = &picture.facts.state;
+    // The pods of one namespace do not tell how full a node is.
+    let has_all_pods = state.namespace.is_none() && state.is_read(Kind::Pod);
     let mut by_node: HashMap<&str, Vec<&Value>> = HashMap::new();
     for pod in state
         .all(Kind::Pod)
@@ -21,7 +23,7 @@ pub fn nodes(picture: &Picture, series: &Series, now: Timestamp) -> Vec<Value> {
     }
     let nodes = state.all(Kind::Node).map(|node| {
         let reference = Reference::to(Kind::Node, node);
-        let pods = by_node.remove(name(node)).unwrap_or_default();
+        let pods = by_node.remove(name(node)).filter(|_| has_all_pods).unwrap_or_default();
         let allocatable = &node["status"]["allocatable"];
         let [cpu, memory] = ["cpu", "memory"].map(|resource| {
             let requested = pods.iter().fold(0.0, |sum, pod| sum + request(&pod["spec"], resource));
@@ -32,7 +34,7 @@ pub fn nodes(picture: &Picture, series: &Series, now: Timestamp) -> Vec<Value> {
         json!({
             "id": id::format(&reference), "health": health(picture, &reference, node), "states": states(node), "roles": roles,
             "addresses": addresses(node), "version": text(node, "/status/nodeInfo/kubeletVersion"), "cpu": cpu, "memory": memory,
-            "pods": {"used": pods.len(), "requested": pods.len(), "capacity": amount(&allocatable["pods"])},
+            "pods": {"used": has_all_pods.then_some(pods.len()), "requested": pods.len(), "capacity": amount(&allocatable["pods"])},
             "disks": picture.facts.disks.get(name(node)).cloned().unwrap_or_default(),
         })
     });

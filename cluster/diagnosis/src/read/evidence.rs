@@ -39,9 +39,9 @@ pub fn evidence(source: &dyn Source, state: &State, now: Timestamp) -> Evidence 
         .unwrap_or_default();
     match get::<Changes>(source, &format!("{PREFIX}{scope}/changes?{RECENT}")) {
         Ok(changes) => {
-evidence.has_all_changes = changes.recording && changes.before.is_none();
-evidence.changes = changes.items;
-}
+            evidence.has_all_changes = changes.recording && changes.before.is_none();
+            evidence.changes = changes.items;
+        }
         Err(error) => skip(&mut evidence, "recent changes", &error.why()),
     }
     complete_commands(source, &scope, &mut evidence);

@@ -186,8 +186,12 @@ mod tests {
     #[test]
     fn the_secrets_of_all_kinds_of_containers_count() {
         for list in ["containers", "initContainers", "ephemeralContainers"] {
-            let pod = serde_json::json!({"spec": {list: [{"envFrom": [{"secretRef": {"name": "s"}}]}]}});
-            assert!(secret_values(&OneSecret, &pod).unwrap().contains(&"hunter2".to_owned()), "{list}");
+            let pod =
+                serde_json::json!({"spec": {list: [{"envFrom": [{"secretRef": {"name": "s"}}]}]}});
+            assert!(
+                secret_values(&OneSecret, &pod).unwrap().contains(&"hunter2".to_owned()),
+                "{list}"
+            );
         }
     }
 

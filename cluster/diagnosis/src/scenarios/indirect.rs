@@ -153,7 +153,9 @@ fn the_proxy_stands_in_for_an_absent_controller() {
 
 #[test]
 fn a_refusal_stands_until_its_ingress_changes() {
-    for (changed, has_all_changes, problems, unchecked) in [(Some(90), false, 1, 0), (Some(30), true, 0, 0), (None, true, 1, 0), (None, false, 0, 1)] {
+    for (changed, has_all_changes, problems, unchecked) in
+        [(Some(90), false, 1, 0), (Some(30), true, 0, 0), (None, true, 1, 0), (None, false, 0, 1)]
+    {
         let reason = "UnenforcedRestriction";
         let object = json!({"involvedObject": {"uid": "ingress shop/shop"}});
         let mut shop = shop().event(60, reason, "403").with(Kind::Event, reason, object);

@@ -179,17 +179,24 @@ fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let mut secrets = certificates(ingress);
     secrets.extend(passwords(ingress));
     let evidence = &context.state.evidence;
-let mut changes = evidence.changes.iter().flat_map(parts);
+    let mut changes = evidence.changes.iter().flat_map(parts);
     let latest = changes
         .find(|it| is_about(it, &subject) || secrets.iter().any(|secret| is_about(it, secret)));
-let is_earlier = |change: &Change| change.time.parse::<Timestamp>().is_ok_and(|it| it.as_second() <= warned.as_second());
-let is_current = latest.is_none_or(is_earlier);
-let is_certain = evidence.has_all_changes || latest.or(evidence.changes.last()).is_some_and(is_earlier);
+    let is_earlier = |change: &Change| {
+        change.time.parse::<Timestamp>().is_ok_and(|it| it.as_second() <= warned.as_second())
+    };
+    let is_current = latest.is_none_or(is_earlier);
+    let is_certain =
+        evidence.has_all_changes || latest.or(evidence.changes.last()).is_some_and(is_earlier);
     // An absent object may have come within the same second.
     let is_of_absence =
         ["not exist", "not found", "is missing"].iter().any(|it| message.contains(it));
-    (is_current && !is_of_absence)
-        .then(|| context.mistake(&subject, text(event, "/reason"), message).suspecting(secrets).undecided_if(!is_certain))
+    (is_current && !is_of_absence).then(|| {
+        context
+            .mistake(&subject, text(event, "/reason"), message)
+            .suspecting(secrets)
+            .undecided_if(!is_certain)
+    })
 }
 
 /// `ingresses` are in the order of their creation.

@@ -48,8 +48,7 @@ impl Case<'_> {
         let nodes: Vec<&Value> = context.state.all(Kind::Node).take(MAX_CANDIDATES).collect();
         let message =
             format!("no node takes it: {cause} {}", self.details(cause, &nodes).join(" "));
-        let explain =
-            context.commands.explain(&self.reference());
+        let explain = context.commands.explain(&self.reference());
         let mut finding = self
             .failed(text(scheduled, "/reason"), &message)
             .command(&explain)
