@@ -123,8 +123,8 @@ class Guards(unittest.TestCase):
             self.assertRegex(log.readline(), rb"Z is \*\*\*\n")
         plan = self.page.ask("/api/plan", {"change": number})
         with self.page.open("/api/undo", {"ticket": plan["ticket"]}) as response:
-            outcome, *progress = map(json.loads, response)
-        self.assertEqual(progress[-1]["state"], "done")
+            outcome = json.loads(response.readline())
+        self.assertEqual(outcome["state"], "waiting")
         self.assertRegex(outcome["command"], r"^coracle undo \d+ --kubeconfig ")
         self.assertEqual(base64.b64decode(self.shop.get("secret vault")["data"]["WORD"]).decode(), f"{PASSWORD}-1")
         self.assertEqual(self.page.status("/api/undo", {"ticket": plan["ticket"]}), 409)

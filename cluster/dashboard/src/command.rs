@@ -38,7 +38,8 @@ pub fn run(arguments: &Arguments, published: Option<ReadPublished>) -> anyhow::R
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.context("cannot start the async runtime")?;
     let ports = published.and_then(|read| PortSource::find(&login.url, &chosen.files, read));
-    let shared = Shared::new(Api::new(login), chosen, arguments.access.namespace.clone(), ports);
+    let api = Api::new(login, runtime.handle().clone());
+    let shared = Shared::new(api, chosen, arguments.access.namespace.clone(), ports);
     let outcome = base::task::block_on(&runtime, serve(arguments, Arc::new(shared)));
     // A blocking thread may still wait for a silent server. Its timers would panic if the runtime ended first.
     std::mem::forget(runtime);

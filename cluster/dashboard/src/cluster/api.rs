@@ -19,6 +19,8 @@ const SOURCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub struct Api {
+    /// For blocking callers. The wait after an undo has threads of its own, which know no runtime.
+    runtime: Handle,
     server: watch::Sender<Arc<Server>>,
     /// The URLs of all servers, as the cluster has last listed them.
     pub(super) listed: watch::Sender<Vec<String>>,
@@ -26,9 +28,10 @@ pub struct Api {
 }
 
 impl Api {
-    pub fn new(login: Login) -> Self {
+    pub fn new(login: Login, runtime: Handle) -> Self {
         let server = Arc::new(Server::new(login.url.clone(), login));
         Self {
+            runtime,
             server: watch::Sender::new(server),
             listed: watch::Sender::default(),
             is_live: watch::Sender::new(false),
@@ -92,14 +95,14 @@ impl Api {
     }
 }
 
-/// For blocking threads of the runtime.
+/// For threads that may block.
 impl Source for Api {
     fn fetch(&self, path: &str, accept: &str) -> Result<String, Error> {
-        Handle::current().block_on(within(SOURCE_TIMEOUT, self.text(path, accept)))
+        self.runtime.block_on(within(SOURCE_TIMEOUT, self.text(path, accept)))
     }
 }
 
-/// For blocking threads of the runtime.
+/// For threads that may block.
 impl history::Transport for Api {
     fn send(
         &self,
@@ -108,7 +111,7 @@ impl history::Transport for Api {
         body: Vec<u8>,
         limit: Duration,
     ) -> Result<Vec<u8>, history::Error> {
-        let answer = Handle::current().block_on(self.exchange(method.clone(), path, body, limit));
+        let answer = self.runtime.block_on(self.exchange(method.clone(), path, body, limit));
         answer.map_err(|error| match error {
             Error::Refused { code, message } => history::Error::refused(code, &message),
             Error::Failed(error) => history::Error::Failed(error),
