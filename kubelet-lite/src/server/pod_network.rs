@@ -9,7 +9,7 @@ use axum::extract::Path;
 use futures::future::join_all;
 use http::StatusCode;
 use tokio::net::TcpSocket;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Refusal;
 
@@ -17,6 +17,8 @@ use super::Refusal;
 pub const MAX_TARGETS: usize = 8;
 /// Time for one probe. It allows for one lost packet.
 const TIMEOUT: Duration = Duration::from_millis(1500);
+/// The second probe overlaps the first, so that a busy server still gets the answer in time.
+const SECOND_PROBE_DELAY: Duration = Duration::from_millis(300);
 /// Nothing listens on the discard port, so the node's kernel answers and no program is disturbed.
 const PROBED_PORT: u16 = 9;
 
@@ -44,7 +46,15 @@ fn parse_targets(list: &str) -> Option<Vec<Ipv4Addr>> {
 
 /// A busy host may miss one probe, so only a second failure counts.
 async fn confirmed(source: Ipv4Addr, target: Ipv4Addr) -> Option<bool> {
-    Some(reaches(source, target).await? || reaches(source, target).await?)
+    let second = async {
+        sleep(SECOND_PROBE_DELAY).await;
+        reaches(source, target).await
+    };
+    tokio::select! {
+        biased;
+        Some(true) = reaches(source, target) => Some(true),
+        result = second => result,
+    }
 }
 
 /// `None` if this process does not have the address `source`, as in rootless mode.
