@@ -118,4 +118,16 @@ fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
     let diagnosis = ask(1, "remove s2").err();
     assert!(diagnosis.contains("Running: s1 (https://127.0.0.1:7201). Unreachable"), "{diagnosis}");
     ask(3, "recover").ok();
+
+    // The servers that were given up get their quorum back, and each side tells of the other.
+    let _second = start(2, "");
+    let _third = start(3, "");
+    for side in ["s1", "s3"] {
+        until("a split as the first problem", || {
+            let mut status = Command::new(built("coracle"));
+            status.current_dir(&directory).args(["status", "--data-dir", side]);
+            let text = host.enter(|| run(&mut status, "")).stdout;
+            if text.contains("Problems:\n  store: Split") { Ok(()) } else { Err(text) }
+        });
+    }
 }
