@@ -77,8 +77,6 @@ pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Res
     let mut all = prepare(call, wishes, None, request.options)?;
     require_rights(call, &all, &asked).await?;
     let out_of_reach = remarks.out_of_reach.take();
-    let mut options = request.options;
-    options.perform &= options.force || out_of_reach.is_none();
     remarks.annotate(&mut all);
     let now = registry.sources.now().as_microsecond();
     let is_recent = |it: &Record| {
@@ -106,20 +104,15 @@ pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Res
         .values()
         .filter(|it| is_recording && it.is("", "namespaces") && it.begins_deletion());
     let swept = swept.map(|it| it.uid.clone()).collect();
-    let course = Course { call, view, origin, options, since, swept };
+    let course =
+        Course { call, view, origin, options: request.options, since, swept, out_of_reach };
     let mut plan = Box::pin(course.finish(all, measures, warnings)).await?;
     plan.change = heading.change;
     super::neighbours::add(&mut plan, heading.neighbours);
     plan.moment = heading.moment;
     plan.warnings.extend(heading.warnings);
     plan.warnings.extend(kept_sizes);
-    let mut plan = outlook.complete(plan, view, options).await?;
-    if let Some(out_of_reach) = out_of_reach
-        && plan.waits_for.is_none()
-    {
-        out_of_reach.add_to(&mut plan);
-    }
-    Ok(plan)
+    outlook.complete(plan, view, request.options).await
 }
 
 async fn before_change(call: &Call, view: &View<'_>, request: &Undo) -> Result<Target, Status> {
@@ -154,7 +147,8 @@ pub async fn restore(call: &Call, warnings: &mut Vec<String>) -> Result<Plan, St
     require_rights(call, &all, &Request::Restore).await?;
     remarks.annotate(&mut all);
     let origin = Origin { verb: "restore", ..call.origin() };
-    let course = Course { call, view, origin, options, since: 0, swept: Vec::new() };
+    let course =
+        Course { call, view, origin, options, since: 0, swept: Vec::new(), out_of_reach: None };
     let plan = Box::pin(course.finish(all, measures, warnings)).await?;
     outlook.complete(plan, view, options).await
 }

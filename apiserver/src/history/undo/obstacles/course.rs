@@ -21,6 +21,7 @@ use super::webhooks::{Webhooks, awaited_conversion};
 use crate::history::api::{Object, Options, Plan, Step};
 use crate::history::rights::{Rights, path_of};
 use crate::history::states::States;
+use crate::history::undo::out_of_reach::OutOfReach;
 use crate::history::undo::perform::{Performer, WORKERS};
 use crate::history::undo::plan::{Planned, Work};
 use crate::history::undo::quota;
@@ -35,6 +36,7 @@ pub(in crate::history::undo) struct Course<'a> {
     pub since: i64,
     /// The UIDs of the namespaces whose deletions are taken back with all their effects, also with later ones.
     pub swept: Vec<String>,
+    pub out_of_reach: Option<OutOfReach>,
 }
 
 /// All steps of a plan, in their order.
@@ -109,6 +111,9 @@ impl Course<'_> {
         if plan.waits_for.is_none() {
             plan.steps = steps.shown();
             earlier.add_to(&mut plan.steps);
+            if let Some(out_of_reach) = self.out_of_reach {
+                out_of_reach.add_to(&mut plan);
+            }
         } else {
             // The next plan no longer sees a loss that has happened.
             plan.steps = steps.iter().filter(|it| it.done && it.loss.is_some()).cloned().collect();
@@ -117,7 +122,8 @@ impl Course<'_> {
     }
 
     fn is_refused(&self, steps: &Steps) -> bool {
-        steps.iter().any(|step| step.stops_all() || !self.options.force && step.blocks())
+        let needs_force = self.out_of_reach.is_some() || steps.iter().any(Step::blocks);
+        steps.iter().any(Step::stops_all) || needs_force && !self.options.force
     }
 
     /// Adds the steps for pods and webhooks, and checks the rights for all further steps.
