@@ -3,6 +3,7 @@
 //! Findings form a forest: each hangs below the first finding with its key, or below one that explains what it
 //! depends on. The roots are the causes. An edge that would close a circle is left out.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use base::order::Order;
@@ -10,8 +11,6 @@ use base::order::Order;
 use crate::fields::is_internal;
 use crate::finding::{Finding, Shown};
 use crate::{Kind, Problem, Rank, Reference};
-
-const MAX_AFFECTED: usize = 100;
 
 pub struct Folded {
     /// In the order in which they are shown.
@@ -93,10 +92,10 @@ pub fn fold(findings: Vec<Finding>) -> Folded {
     folded.causes.order_by_key(|Finding { problem, .. }| {
         if problem.rank == Rank::Cluster {
             // Their rules have put them in order.
-            return (problem.rank, false, 0);
+            return (problem.rank, false, Reverse(0));
         }
         let is_ours = problem.object.as_ref().is_none_or(|object| is_internal(&object.namespace));
-        (problem.rank, is_ours, MAX_AFFECTED - problem.affects.len())
+        (problem.rank, is_ours, Reverse(problem.affects.len()))
     });
     folded
 }
@@ -125,8 +124,22 @@ fn absorb(mut cause: Finding, effects: &[Finding]) -> Finding {
         let is_route = it.kind == Kind::Ingress || Kind::GATEWAY_ROUTES.contains(&it.kind);
         (is_internal(&it.namespace), !is_route, it.kind == Kind::Pod)
     });
-    affected.truncate(MAX_AFFECTED);
     cause.problem.similar += similar.len();
     cause.problem.affects = affected;
     cause
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_concerns_more_objects_than_its_json_lists() {
+        let pods: Vec<_> =
+            (0..150).map(|number| Reference::new(Kind::Pod, "a", &format!("p{number}"))).collect();
+        let cause = Finding { explains: pods.clone(), ..Finding::from(Problem::default()) };
+        let problem = absorb(cause, &[]).problem;
+        assert!(pods.iter().all(|pod| problem.concerns(pod)));
+        assert_eq!(serde_json::json!(problem)["affects"].as_array().map(Vec::len), Some(100));
+    }
 }

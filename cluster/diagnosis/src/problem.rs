@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use base::text::cut;
 use local::output::printable;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use crate::Reference;
 
+const MAX_AFFECTED_IN_JSON: usize = 100;
 const MAX_CHARS: usize = 600;
 const MAX_COMMAND_BYTES: usize = 4096;
 /// The warnings about the cluster itself that tell of no failing task.
@@ -46,10 +47,14 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub object: Option<Reference>,
     /// The routes, Services and workloads that suffer from it, and have no line of their own.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "first_affected")]
     pub affects: Vec<Reference>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guess: Option<Guess>,
+}
+
+fn first_affected<S: Serializer>(all: &[Reference], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(all.iter().take(MAX_AFFECTED_IN_JSON))
 }
 
 impl Problem {
