@@ -20,6 +20,11 @@ pub fn uid(object: &Value) -> &str {
     objects::fields::text(object, "metadata.uid")
 }
 
+/// All objects are in one store, so their versions tell the order of their writes.
+pub fn revision(object: &Value) -> u64 {
+    text(object, "/metadata/resourceVersion").parse().unwrap_or_default()
+}
+
 /// True for the namespaces of the cluster's own objects.
 pub fn is_internal(namespace: &str) -> bool {
     matches!(namespace, "kube-system" | "kube-public" | "kube-node-lease")

@@ -1,7 +1,7 @@
 //! Repeats the events of faults that last. `coracle status` knows these faults only by their events, which expire after
-//! an hour, and which it takes for outdated once their object has changed.
+//! an hour, and which it takes for outdated once their object has changed or has the event `Resolved`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -25,8 +25,12 @@ pub struct Reminder {
 pub struct Reminders(HashMap<(Option<String>, String), Reminder>);
 
 impl Reminders {
-    /// Takes all present faults. One that has outlasted a change of its object is due at once.
-    pub fn update<K: Resource<DynamicType = ()>>(&mut self, faults: &[Fault<K>]) {
+    /// Takes all present faults. One that has outlasted a change of its object, or another of its faults, is due at once.
+    /// Returns the UIDs of the objects of which a fault has ended.
+    pub fn update<K: Resource<DynamicType = ()>>(
+        &mut self,
+        faults: &[Fault<K>],
+    ) -> HashSet<Option<String>> {
         let known = std::mem::take(&mut self.0);
         let now = Instant::now();
         for fault in faults {
@@ -47,6 +51,14 @@ impl Reminders {
             };
             self.0.insert(id, reminder);
         }
+        let ended = known.keys().filter(|&id| !self.0.contains_key(id));
+        let mended: HashSet<Option<String>> = ended.map(|(uid, _)| uid.clone()).collect();
+        for (id, reminder) in &mut self.0 {
+            if mended.contains(&id.0) && known.contains_key(id) {
+                reminder.due = now;
+            }
+        }
+        mended
     }
 
     /// Never returns, and can be cancelled at any time.
@@ -74,6 +86,24 @@ mod tests {
     use k8s_openapi::api::core::v1::Service;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_end_of_a_fault_is_told_once_and_makes_the_others_due() {
+        let mut reminders = Reminders::default();
+        let object = Arc::new(Service::default());
+        let fault = |message: char| Fault {
+            object: object.clone(),
+            reason: "Wrong",
+            message: message.to_string(),
+        };
+        for (messages, mended, is_due) in
+            [("ab", 0, false), ("ab", 0, false), ("a", 1, true), ("", 1, false), ("", 0, false)]
+        {
+            let faults: Vec<_> = messages.chars().map(fault).collect();
+            assert_eq!(reminders.update(&faults).len(), mended, "{messages}");
+            assert_eq!(reminders.next_due() == Some(Instant::now()), is_due, "{messages}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_fault_is_repeated_after_a_change_and_before_its_event_expires() {

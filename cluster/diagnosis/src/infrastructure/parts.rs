@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use local::health::Server;
-use serde_json::Value;
 
 use super::findings::{Findings, span};
-use crate::fields::text;
+use crate::fields::{revision, text};
 use crate::{Kind, Problem, Rank, Reference, roughly};
 
 /// Time for which a part's failure is a problem, although it runs again.
@@ -89,9 +88,4 @@ fn corefile(findings: &mut Findings) {
         );
         findings.problems.push(problem.ranked(Rank::Configuration));
     }
-}
-
-/// Events and ConfigMaps are in one store, so their versions tell the order of their writes.
-fn revision(object: &Value) -> u64 {
-    text(object, "/metadata/resourceVersion").parse().unwrap_or_default()
 }

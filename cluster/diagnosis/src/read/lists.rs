@@ -11,10 +11,11 @@ const PAGE: usize = 500;
 /// Upstream's limit of 150,000 pods, and as many again that have finished.
 const MAX_PAGES: usize = 600;
 /// The events that rules read. Most others tell of pods that start as they should.
-const EVENT_QUERIES: [&str; 3] = [
+const EVENT_QUERIES: [&str; 4] = [
     "?fieldSelector=type%3DWarning",
     "?fieldSelector=reason%3DKilling",
     "?fieldSelector=reason%3DCertificateIssued",
+    "?fieldSelector=reason%3DResolved",
 ];
 
 /// Reads the objects and the evidence of one namespace, or of all.

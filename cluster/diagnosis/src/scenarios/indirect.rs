@@ -169,3 +169,17 @@ fn a_refusal_stands_until_its_ingress_changes() {
         assert_eq!(found.unchecked.len(), unchecked, "{changed:?}");
     }
 }
+
+#[test]
+fn a_refusal_ends_when_the_proxy_takes_it_back() {
+    let event = |kind: &str, version: &str| json!({"type": kind, "metadata": {"resourceVersion": version}, "involvedObject": {"uid": "ingress shop/shop"}});
+    for (seconds, version, problems) in [(30, "11", 0), (60, "11", 0), (60, "9", 1), (90, "9", 1)] {
+        let mut shop = shop()
+            .event(60, "UnenforcedRestriction", "403")
+            .with(Kind::Event, "UnenforcedRestriction", event("Warning", "10"))
+            .event(seconds, "Resolved", "")
+            .with(Kind::Event, "Resolved", event("Normal", version));
+        shop.0.evidence.has_all_changes = true;
+        assert_eq!(shop.diagnosis().problems.len(), problems, "{seconds} {version}");
+    }
+}

@@ -137,7 +137,12 @@ impl Controller {
             self.table.send_replace(table);
             let is_open = self.doors.update((self.config.bridge_address, 0).into());
             self.doors.handover.serving.cancel();
-            reminders.update(&faults);
+            let mended = reminders.update(&faults);
+            for ingress in &objects.ingresses {
+                if mended.contains(&ingress.metadata.uid) {
+                    self.notices.resolve(&**ingress);
+                }
+            }
             reported.update(&self.notices, faults);
             let mut watched = HashSet::from([api_service()]);
             watched.extend(report.fronts.iter().map(|front| front.service_key()));

@@ -170,10 +170,12 @@ fn replaced_secret(context: &Context, ingress: &Value) -> Option<Finding> {
     (!is_certain || !is_ordered(ingress)).then(|| finding.undecided_if(true))
 }
 
-/// The proxy repeats its warnings, but takes none back. So one counts only if the history shows no change after it.
+/// A warning counts until the proxy takes it back. A restarted proxy cannot, so a later change in the history ends it too.
 fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let subject = Reference::to(Kind::Ingress, ingress);
-    let event = context.event(ingress, &REFUSALS)?;
+    let mut events = context.events(ingress).iter().copied();
+    let event =
+        events.find(|it| REFUSALS.contains(&text(it, "/reason")) && !context.is_resolved(it))?;
     let message = text(event, "/message");
     let warned: Timestamp = text(event, "/lastTimestamp").parse().ok()?;
     let mut secrets = certificates(ingress);
