@@ -183,3 +183,14 @@ fn a_refusal_ends_when_the_proxy_takes_it_back() {
         assert_eq!(shop.diagnosis().problems.len(), problems, "{seconds} {version}");
     }
 }
+
+#[test]
+fn a_missing_object_of_an_annotation_is_a_refusal() {
+    for (reason, problems) in [("UnenforcedRestriction", 1), ("InvalidCertificate", 0)] {
+        let object = json!({"involvedObject": {"uid": "ingress shop/shop"}});
+        let mut shop =
+            shop().event(60, reason, "Secret shop/ca is missing").with(Kind::Event, reason, object);
+        shop.0.evidence.has_all_changes = true;
+        assert_eq!(shop.diagnosis().problems.len(), problems, "{reason}");
+    }
+}

@@ -170,12 +170,19 @@ fn replaced_secret(context: &Context, ingress: &Value) -> Option<Finding> {
     (!is_certain || !is_ordered(ingress)).then(|| finding.undecided_if(true))
 }
 
+/// A missing certificate is left to [`without_secret`], which knows whether one is on its way.
+fn is_refusal(event: &Value) -> bool {
+    let reason = text(event, "/reason");
+    let lacks_certificate =
+        reason == "InvalidCertificate" && text(event, "/message").contains("is missing");
+    REFUSALS.contains(&reason) && !lacks_certificate
+}
+
 /// A warning counts until the proxy takes it back. A restarted proxy cannot, so a later change in the history ends it too.
 fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let subject = Reference::to(Kind::Ingress, ingress);
     let mut events = context.events(ingress).iter().copied();
-    let event =
-        events.find(|it| REFUSALS.contains(&text(it, "/reason")) && !context.is_resolved(it))?;
+    let event = events.find(|it| is_refusal(it) && !context.is_resolved(it))?;
     let message = text(event, "/message");
     let warned: Timestamp = text(event, "/lastTimestamp").parse().ok()?;
     let mut secrets = certificates(ingress);
@@ -190,10 +197,7 @@ fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let is_current = latest.is_none_or(is_earlier);
     let is_certain =
         evidence.has_all_changes || latest.or(evidence.changes.last()).is_some_and(is_earlier);
-    // An absent object may have come within the same second.
-    let is_of_absence =
-        ["not exist", "not found", "is missing"].iter().any(|it| message.contains(it));
-    (is_current && !is_of_absence).then(|| {
+    is_current.then(|| {
         context
             .mistake(&subject, text(event, "/reason"), message)
             .suspecting(secrets)
