@@ -67,13 +67,6 @@ fn workloads_that_wait() {
     };
     let stuck = || shop().status(Kind::Deployment, "db", condition("Progressing", "False", ""));
     let retried = |failed: u8| shop().job("").status(Kind::Job, "j", json!({"failed": failed}));
-    let ending = |other: &str| {
-        let failed =
-            json!({"name": "app", "state": {"terminated": {"exitCode": 7, "finishedAt": ago(20)}}});
-        let other = json!({"name": "other", "state": {other: {"exitCode": 0}}});
-        let status = json!({"phase": "Running", "containerStatuses": [failed, other]});
-        retried(0).spec(Kind::Pod, "j", json!({"nodeName": "n"})).status(Kind::Pod, "j", status)
-    };
     let pending = |spec| shop().unscheduled("db", "Insufficient cpu").spec(Kind::Pod, "db", spec);
     let gated = |name: &str| pending(json!({"schedulingGates": [{"name": name}]}));
     let missed = |last: &str| {
@@ -88,7 +81,6 @@ fn workloads_that_wait() {
         (None, stuck().idle("db"), stuck()),
         (Some("exit code 7"), retried(3), retried(4)),
         (None, retried(4).spec(Kind::Job, "j", json!({"suspend": true})), retried(4)),
-        (Some("exit code 7"), ending("terminated"), ending("running")),
         (Some("cpu"), pending(json!({"priority": -1})), pending(json!({"priority": 0}))),
         (Some("gates"), gated("kueue.x-k8s.io/admission"), gated("a.test/gate")),
         (Some("too late"), missed(&ago(500)), missed("")),

@@ -114,8 +114,7 @@ impl Case<'_> {
         let failures = if self.pod["spec"]["restartPolicy"] == "OnFailure" {
             count(&status["restartCount"])
                 .saturating_add(u64::from(status["state"]["running"].is_null()))
-        } else if statuses(self.pod).all(|it| it["state"]["running"].is_null()) {
-            // On a busy node, the phase follows the end of the containers only after a while.
+        } else if has_ended(self.pod) {
             count(&job["status"]["failed"]) / count(&job["spec"]["parallelism"]).max(1)
         } else {
             // Its other containers keep the pod from ending, and so the Job from trying again.
