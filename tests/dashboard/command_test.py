@@ -112,6 +112,7 @@ class Guards(unittest.TestCase):
         self.shop.kubectl(
             "create deployment teller --replicas=0 --image=coracle/hello:1 -- sh -c", "echo is $WORD; sleep 999"
         )
+        self.addCleanup(self.shop.kubectl, "delete deployment teller")
         self.shop.kubectl("set env deployment/teller --from=secret/vault")
         self.shop.kubectl("create secret generic gone --from-literal=OTHER=other")
         self.shop.kubectl("set env deployment/teller --from=secret/gone")
