@@ -3,7 +3,8 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use diagnosis::State;
+use diagnosis::read::is_routine;
+use diagnosis::{Kind, State};
 use history::Chosen;
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
@@ -34,6 +35,8 @@ pub struct Shared {
 #[derive(Clone, Default)]
 pub struct Facts {
     pub state: State,
+    /// The events that only details show. There are several for each pod, which would slow down every diagnosis.
+    pub routine: State,
     /// The subjects and reasons of the problems that were there before the state's evidence was read.
     pub examined: HashSet<[String; 2]>,
     /// The settings of the built-in proxy on each node, if the user may read them.
@@ -42,6 +45,36 @@ pub struct Facts {
     pub verdicts: HashMap<Endpoint, Verdict>,
     /// By node.
     pub disks: HashMap<String, Vec<Value>>,
+}
+
+impl Facts {
+    pub fn replace(&mut self, kind: Kind, objects: Vec<Value>) {
+        let (routine, diagnosed): (Vec<Value>, Vec<Value>) =
+            objects.into_iter().partition(|object| kind == Kind::Event && is_routine(object));
+        self.routine.replace(kind, routine);
+        self.state.replace(kind, diagnosed);
+    }
+
+    pub fn insert(&mut self, kind: Kind, object: Value) {
+        // An update can change an event's type.
+        self.remove(kind, &object);
+        if kind == Kind::Event && is_routine(&object) {
+            self.routine.insert(kind, object);
+        } else {
+            self.state.insert(kind, object);
+        }
+    }
+
+    pub fn remove(&mut self, kind: Kind, object: &Value) {
+        self.routine.remove(kind, object);
+        self.state.remove(kind, object);
+    }
+
+    /// All events, or none while they cannot be read.
+    pub fn events(&self) -> impl Iterator<Item = &Value> {
+        let is_read = self.state.is_read(Kind::Event);
+        self.state.all(Kind::Event).chain(self.routine.all(Kind::Event).filter(move |_| is_read))
+    }
 }
 
 /// Observations of this run, which the cluster does not keep.

@@ -86,7 +86,7 @@ impl Collection {
         for selector in selectors {
             version = self.read_pages(selector, &mut objects).await?;
         }
-        self.shared.update(|facts| facts.state.replace(self.kind, objects));
+        self.shared.update(|facts| facts.replace(self.kind, objects));
         Ok(version)
     }
 
@@ -142,10 +142,8 @@ impl Collection {
     fn apply(&self, event: Event) -> Result<(), Error> {
         let Object(object) = event.object;
         match event.r#type.as_str() {
-            "ADDED" | "MODIFIED" => {
-                self.shared.update(|facts| facts.state.insert(self.kind, object))
-            }
-            "DELETED" => self.shared.update(|facts| facts.state.remove(self.kind, &object)),
+            "ADDED" | "MODIFIED" => self.shared.update(|facts| facts.insert(self.kind, object)),
+            "DELETED" => self.shared.update(|facts| facts.remove(self.kind, &object)),
             "BOOKMARK" => {}
             _ => {
                 return Err(Error::Refused {

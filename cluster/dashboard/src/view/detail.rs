@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use diagnosis::fields::{elements, name, namespace, text};
-use diagnosis::{Kind, Reference, State, excerpt};
+use diagnosis::{Kind, Reference, excerpt};
 use serde_json::{Value, json};
 
 use super::applications::{Column, column};
@@ -59,7 +59,7 @@ pub fn detail(picture: &Picture, series: &Series, object: &Reference) -> Option<
         );
     }
     Some(json!({
-        "facts": found.map(facts).unwrap_or_default(), "pods": listed, "events": events(state, object, &pods),
+        "facts": found.map(facts).unwrap_or_default(), "pods": listed, "events": events(picture, object, &pods),
         "plots": series.plots(object), "notes": notes,
     }))
 }
@@ -106,7 +106,8 @@ fn pairs(labels: &Value) -> String {
         .join(", ")
 }
 
-fn events(state: &State, object: &Reference, pods: &[&Value]) -> Vec<Value> {
+fn events(picture: &Picture, object: &Reference, pods: &[&Value]) -> Vec<Value> {
+    let state = &picture.facts.state;
     let mut subjects =
         HashSet::from([[object.kind.name(), object.namespace.as_str(), object.name.as_str()]]);
     if object.kind != Kind::Node {
@@ -121,7 +122,7 @@ fn events(state: &State, object: &Reference, pods: &[&Value]) -> Vec<Value> {
             }
         }
     }
-    let own = state.all(Kind::Event).filter(|event| subjects.contains(&involved(event)));
+    let own = picture.facts.events().filter(|event| subjects.contains(&involved(event)));
     let shown = newest(own.collect(), MAX_EVENTS).into_iter().map(|event| {
         json!({
             "time": last_seen(event), "object": involved(event).join("/"), "warning": event["type"] == "Warning",

@@ -11,12 +11,27 @@ const PAGE: usize = 500;
 /// Upstream's limit of 150,000 pods, and as many again that have finished.
 const MAX_PAGES: usize = 600;
 /// The events that rules read. Most others tell of pods that start as they should.
-const EVENT_QUERIES: [&str; 4] = [
-    "?fieldSelector=type%3DWarning",
-    "?fieldSelector=reason%3DKilling",
-    "?fieldSelector=reason%3DCertificateIssued",
-    "?fieldSelector=reason%3DResolved",
+const DIAGNOSED_EVENTS: [(&str, &str); 4] = [
+    ("type", "Warning"),
+    ("reason", "Killing"),
+    ("reason", "CertificateIssued"),
+    ("reason", "Resolved"),
 ];
+
+/// True for an event that no rule reads.
+pub fn is_routine(event: &Value) -> bool {
+    !DIAGNOSED_EVENTS.into_iter().any(|(field, value)| event[field] == value)
+}
+
+fn queries(kind: Kind) -> Vec<String> {
+    if kind != Kind::Event {
+        return vec![String::new()];
+    }
+    DIAGNOSED_EVENTS
+        .iter()
+        .map(|(field, value)| format!("?fieldSelector={field}%3D{value}"))
+        .collect()
+}
 
 /// Reads the objects and the evidence of one namespace, or of all.
 pub fn state(source: &dyn Source, namespace: Option<&str>, now: Timestamp) -> Result<State, Error> {
@@ -37,9 +52,8 @@ pub fn objects(
     state.namespace = namespace.map(str::to_owned);
     for &kind in Kind::ALL {
         let accept = if kind.is_metadata_only() { METADATA_LIST } else { JSON };
-        let queries: &[&str] = if kind == Kind::Event { &EVENT_QUERIES } else { &[""] };
         state.replace(kind, Vec::new());
-        let listed = queries.iter().try_for_each(|query| {
+        let listed = queries(kind).iter().try_for_each(|query| {
             each(source, &format!("{}{query}", kind.path(namespace)), accept, &mut |mut object| {
                 filter(&mut object);
                 state.insert(kind, object);

@@ -7,7 +7,7 @@ mod source;
 mod survey;
 
 pub use evidence::evidence;
-pub use lists::{each, objects, state};
+pub use lists::{each, is_routine, objects, state};
 pub(crate) use logs::literal_secrets;
 pub use logs::{secret_values, without_secrets};
 pub use source::{Error, FORBIDDEN, JSON, METADATA_LIST, Source, json};
