@@ -11,6 +11,8 @@ pub struct Arguments {
 }
 
 pub const CORACLE: &str = env!("CARGO_PKG_VERSION");
+/// The commit of the source, or `unknown`, from `build.rs`. Uncommitted changes do not show in it.
+const COMMIT: &str = env!("SOURCE_COMMIT");
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (kubernetes, etcd) = (apiserver::GIT_VERSION, store::ETCD_VERSION);
@@ -19,10 +21,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             println!("coracle {CORACLE}");
             println!("Kubernetes API {kubernetes}");
             println!("etcd API {etcd}");
+            println!("commit {COMMIT}");
         }
         Format::Json => {
             let version = json!({
                 "coracle": CORACLE,
+                "commit": COMMIT,
                 "kubernetes": kubernetes,
                 "etcd": etcd,
                 "platform": format!("{}/{}", std::env::consts::OS, std::env::consts::ARCH),

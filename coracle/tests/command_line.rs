@@ -21,6 +21,11 @@ fn version_is_for_people_and_for_scripts() {
     let version: serde_json::Value = serde_json::from_slice(&json.stdout).expect("JSON");
     assert_eq!(version["coracle"], env!("CARGO_PKG_VERSION"));
     assert!(version["kubernetes"].as_str().is_some_and(|text| text.ends_with("+coracle")));
+    assert_eq!(version["commit"], env!("SOURCE_COMMIT"));
+    let printed = text(&coracle(&["version"]).stdout);
+    let lines: Vec<&str> = printed.lines().collect();
+    assert_eq!(lines[0], concat!("coracle ", env!("CARGO_PKG_VERSION")));
+    assert_eq!(lines[3], concat!("commit ", env!("SOURCE_COMMIT")));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod apiserver_command;
 mod command_line;
+mod commit;
 mod envtest;
 mod etcd_pki;
 mod etcdctl;
