@@ -20,7 +20,8 @@ impl Commit {
     pub fn from_tree(root: &Path) -> Self {
         let archived = root.join(ARCHIVED);
         let mut inputs = vec![archived.clone()];
-        let id = read(&archived).filter(|text| is_id(text)).or_else(|| checked_out(root, &mut inputs));
+        let id =
+            read(&archived).filter(|text| is_id(text)).or_else(|| checked_out(root, &mut inputs));
         inputs.retain(|path| path.exists());
         Self { id: id.filter(|text| is_id(text)), inputs }
     }

@@ -37,8 +37,11 @@ fn a_clone_names_its_head_and_watches_it() {
 #[test]
 fn a_packed_branch_is_watched_through_its_directory() {
     let packed = format!("# pack-refs\n{OTHER} refs/heads/a/main\n{OURS} refs/heads/main");
-    let files =
-        [(".git/HEAD", ON_MAIN), (".git/packed-refs", packed.as_str()), (".git/refs/heads/b", OTHER)];
+    let files = [
+        (".git/HEAD", ON_MAIN),
+        (".git/packed-refs", packed.as_str()),
+        (".git/refs/heads/b", OTHER),
+    ];
     check(&files, Some(OURS), &[".git/HEAD", ".git/refs/heads"]);
 }
 
