@@ -23,7 +23,7 @@ pub struct Instance {
     pub data_dir: PathBuf,
     /// The file from which it starts.
     pub binary: PathBuf,
-    arguments: CommandLine,
+    pub arguments: CommandLine,
     launcher: Launcher,
     /// They have a file of their own, which `arguments` name.
     #[serde(skip)]

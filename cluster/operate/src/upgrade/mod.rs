@@ -7,6 +7,7 @@
 mod command;
 mod drain;
 mod losses;
+mod newer_flags;
 mod peers;
 mod plain_unit;
 mod plan;
@@ -14,5 +15,6 @@ mod report;
 mod rollback;
 mod step;
 mod target;
+mod way_back;
 
 pub use self::command::{Arguments, run};

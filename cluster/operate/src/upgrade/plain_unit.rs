@@ -11,6 +11,7 @@ use local::service::unit::{Service, quote};
 use local::{files, process};
 use settings::{Recorded, Role, switches};
 
+use super::newer_flags;
 use super::report::Saved;
 use super::rollback::next_settings;
 use crate::secret_settings::lasting_names;
@@ -45,7 +46,8 @@ impl PlainUnit {
             secrets.join(", --"),
             service.command("install")
         );
-        let command = next_settings(data_dir)?.command_line(data_dir);
+        let mut command = next_settings(data_dir)?.command_line(data_dir);
+newer_flags::remove(&mut command, data_dir)?;
         let text = text.replacen(start.line, &start.with_command(&command), 1);
         Ok(Some(Self { service, text }))
     }

@@ -7,6 +7,7 @@ use local::kubernetes::Api;
 use local::{data_dir, files, process};
 use serde::{Deserialize, Serialize};
 
+use super::newer_flags;
 use super::peers::Peers;
 use super::plain_unit::PlainUnit;
 use crate::instance::Instance;
@@ -98,6 +99,9 @@ pub struct Report {
     pub servers: Vec<Server>,
     /// The present servers, for a command that replaces the store.
     pub peers: Option<Peers>,
+/// The flags that a rollback leaves out, because the previous binary lacks them.
+#[serde(default)]
+pub dropped_flags: Vec<String>,
 }
 
 impl Report {
@@ -124,6 +128,7 @@ impl Report {
             running,
             saved: None,
             peers: None,
+dropped_flags: Vec::new(),
             has_store: record.external_etcd()?.is_none(),
             servers: if record.role == settings::Role::Server {
                 servers(path)?
@@ -143,13 +148,15 @@ impl Report {
         );
         let before: Self = files::read_json(&file)?;
         let pid = process::find(path)?;
+let mut dropped_flags = Vec::new();
         // A process that would not come back as it is must be refused before any host stops.
         if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
+dropped_flags = newer_flags::check(pid, path)?;
         }
         PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
-        Ok(Self { running: running.transpose()?, saved: before.running, ..before })
+        Ok(Self { running: running.transpose()?, saved: before.running, dropped_flags, ..before })
     }
 }
 

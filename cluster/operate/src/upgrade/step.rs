@@ -14,7 +14,7 @@ use store::snapshot::SnapshotFormat;
 use super::peers::Peers;
 use super::plain_unit::PlainUnit;
 use super::report::{Report, Role, Saved, running_process};
-use super::{drain, rollback};
+use super::{drain, newer_flags, rollback};
 use crate::backup;
 use crate::install::renewal;
 use crate::instance::Instance;
@@ -98,7 +98,11 @@ impl Step {
             Self::DropStore => rollback::drop_store(path),
             Self::CheckReplaced => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.check()),
             Self::PutBackStore => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.perform()),
-            Self::Revert => revert(&instance(path)?),
+            Self::Revert => {
+let mut instance = instance(path)?;
+newer_flags::remove(&mut instance.arguments, path)?;
+revert(&instance)
+}
         }
     }
 }

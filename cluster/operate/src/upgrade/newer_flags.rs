@@ -1,0 +1,77 @@
+//! The settings of a host that its previous binary refuses.
+//!
+//! One that the user has added since the upgrade stops a rollback before any restart. Others are left out: the newer
+//! release has derived them by itself, as from k3s's defaults.
+
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use local::command_line::CommandLine;
+use local::process;
+use settings::cluster_file::API_VERSION;
+use settings::{Record, key};
+
+use super::report::Saved;
+
+/// Only these words of a released binary tell an unknown flag from a refused value, which must not be dropped.
+const UNKNOWN_FLAG: &str = "unexpected argument";
+
+/// Fails if the user has given process `pid` such a setting. Returns the flags that a rollback leaves out.
+pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    let command = crate::instance::record(data_dir)?.command_line(data_dir);
+    let refused = refused_flags(&command, data_dir)?;
+    if refused.is_empty() {
+        return Ok(refused);
+    }
+    let directory = std::fs::read_link(format!("/proc/{pid}/cwd"))?;
+    let given = Record::unresolved(&CommandLine::of_process(pid)?.0, &directory)?.values;
+    let typed = given.words();
+    let file = given.get(key!("config")).map(Path::new);
+    // A file that can no longer be read may have had any setting.
+    let has_own_file = file.is_some_and(|file| {
+        let text = file.is_file().then(|| base::textfile::read(file).ok()).flatten();
+        text.is_none_or(|text| text.contains(API_VERSION))
+    });
+    let is_chosen = |flag: &&str| has_own_file || typed.iter().any(|word| name(word) == *flag);
+    let chosen: Vec<&str> = refused.iter().map(String::as_str).filter(is_chosen).collect();
+    ensure!(
+        chosen.is_empty(),
+        "the previous release does not know {}; restart this host without that setting, and repeat the rollback",
+        chosen.join(", ")
+    );
+    Ok(refused)
+}
+
+/// Removes the flags that the previous binary refuses. `command` is a role with one word for each flag.
+pub fn remove(command: &mut CommandLine, data_dir: &Path) -> anyhow::Result<()> {
+    let refused = refused_flags(command, data_dir)?;
+    command.0.retain(|word| !refused.iter().any(|flag| flag == name(word)));
+    Ok(())
+}
+
+fn refused_flags(command: &CommandLine, data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    let binary = Saved::of(data_dir).binary;
+    let (role, words) = command.0.split_first().context("the host's command line is empty")?;
+    let takes = |words: &[String]| -> anyhow::Result<bool> {
+        match process::output(process::coracle(&binary, &[role.as_str()]).args(words).arg("--help")) {
+            Ok(_) => Ok(true),
+            Err(error) if error.to_string().contains(UNKNOWN_FLAG) => Ok(false),
+            Err(error) => Err(error.context("the previous release refuses this host's settings")),
+        }
+    };
+    let mut refused = Vec::new();
+    if takes(words)? {
+        return Ok(refused);
+    }
+    for word in words {
+        if !takes(std::slice::from_ref(word))? {
+            refused.push(name(word).to_owned());
+        }
+    }
+    refused.dedup();
+    Ok(refused)
+}
+
+fn name(word: &str) -> &str {
+    word.split_once('=').map_or(word, |(name, _)| name)
+}

@@ -1,0 +1,51 @@
+//! What a previous release does with the data of a later one. An upgrade and a rollback say it before they begin.
+//!
+//! A release that writes something which its predecessor cannot use adds a row to [`LIMITS`].
+
+use super::plan::numbers;
+use super::report::Release;
+
+/// A version, and what is lost by going back to any before it.
+const LIMITS: [(&str, &str); 5] = [
+    ("0.2.0", "updates of objects over 1 KiB since the upgrade cannot be undone; deletions can"),
+    ("0.2.0", "backups lack the files of volumes that a pathPattern has put on another disk"),
+    (
+        "0.2.0",
+        "Ingresses with auth-url, rate limits, client certificates or ssl-passthrough are not served",
+    ),
+    ("0.2.0", "CSI drivers find the node only where /var/lib/kubelet itself is a link to it"),
+    ("0.2.0", "a deleted agent token is valid again if a server still has it in --agent-token"),
+];
+
+/// The note for hosts that move between the `earlier` releases and `later`. `None` if going back loses nothing.
+pub fn note<'a>(earlier: impl Iterator<Item = &'a Release>, later: &str) -> Option<String> {
+    let earliest = &earlier.min_by_key(|release| numbers(&release.coracle))?.coracle;
+    let is_crossed =
+        |since: &str| numbers(earliest) < numbers(since) && numbers(since) <= numbers(later);
+    let limits: Vec<&str> =
+        LIMITS.iter().filter(|(since, _)| is_crossed(since)).map(|(_, limit)| *limit).collect();
+    (!limits.is_empty()).then(|| {
+        format!(
+            "note: {earliest} opens the store and the volumes of {later}, but after a rollback to it\n  - {}",
+            limits.join("\n  - ")
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_is_named_if_any_host_crosses_its_version() {
+        for (earlier, later, expected) in [
+            (["0.1.0", "0.1.0"], "0.2.0", true),
+            (["0.2.0", "0.1.0"], "0.10.0", true),
+            (["0.1.0", "0.1.0"], "0.1.0", false),
+            (["0.2.0", "0.2.0"], "0.2.1", false),
+        ] {
+            let hosts = earlier.map(|it| Release { coracle: it.into(), ..Release::default() });
+            assert_eq!(note(hosts.iter(), later).is_some(), expected, "{earlier:?} {later}");
+        }
+    }
+}
