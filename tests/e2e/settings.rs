@@ -274,3 +274,17 @@ fn a_unit_turns_a_switch_off_only_where_a_file_may_turn_it_on() {
     shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster}' >coracle.yaml");
     assert!(shell.ok(&format!("{install} --config coracle.yaml")).contains("--ingress=false"));
 }
+
+#[test]
+fn a_flag_that_the_previous_release_lacks_stops_a_rollback_before_the_restart() {
+    let shell = Shell::new().with_data_dir("data");
+    shell.ok("mkdir former; { cat coracle; echo; } >former/coracle; chmod +x former/coracle");
+    shell.ok("former/coracle server --runtime none --advertise-address 127.0.0.1 --tls-san a.test >log 2>&1 </dev/null &");
+    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.ok("coracle upgrade apply");
+    shell.ok(r#"printf '#!/bin/sh\nexec %s/coracle $(echo "$@" | sed s/tls-san/unknown/)\n' "$PWD" >data/upgrade/coracle"#);
+    let process = shell.ok("cat data/lock");
+    shell.refuses("coracle upgrade rollback", "does not know --tls-san");
+    assert_eq!(shell.ok("cat data/lock"), process);
+    shell.ok("cmp coracle former/coracle; coracle down");
+}

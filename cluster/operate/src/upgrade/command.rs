@@ -85,7 +85,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             let reports = survey(&targets, &step, None)?;
             let plan =
                 if *data { plan::rollback_with_data(&reports)? } else { plan::rollback(&reports) };
-if !plan.is_empty() { note_rollback(&reports); }
+            if !plan.is_empty() {
+                note_rollback(&reports);
+            }
             (targets, plan)
         }
     };
@@ -137,20 +139,24 @@ fn plan_upgrade<'a>(
     if reports.iter().any(|host| host.restarts_pods) {
         eprintln!("note: the pods of a `coracle up` cluster restart with it");
     }
-let running = reports.iter().filter_map(|host| host.running.as_ref());
-if let Some(note) = way_back::note(running, &release.coracle) { eprintln!("{note}"); }
+    let running = reports.iter().filter_map(|host| host.running.as_ref());
+    if let Some(note) = way_back::note(running, &release.coracle) {
+        eprintln!("{note}");
+    }
     let drain = upgrade.drain.then_some(upgrade.drain_timeout.as_secs());
     Ok((targets, plan::upgrade(&reports, &release, drain)?))
 }
 
 /// Names what the previous release lacks. The newer one is this binary's, since the hosts may be down.
 fn note_rollback(reports: &[Report]) {
-let saved = reports.iter().filter_map(|host| host.saved.as_ref());
-if let Some(note) = way_back::note(saved, env!("CARGO_PKG_VERSION")) { eprintln!("{note}"); }
-for host in reports.iter().filter(|host| !host.dropped_flags.is_empty()) {
-let flags = host.dropped_flags.join(", ");
-eprintln!("note: {} goes without {flags}, which the previous release lacks", host.node);
-}
+    let saved = reports.iter().filter_map(|host| host.saved.as_ref());
+    if let Some(note) = way_back::note(saved, env!("CARGO_PKG_VERSION")) {
+        eprintln!("{note}");
+    }
+    for host in reports.iter().filter(|host| !host.dropped_flags.is_empty()) {
+        let flags = host.dropped_flags.join(", ");
+        eprintln!("note: {} goes without {flags}, which the previous release lacks", host.node);
+    }
 }
 
 /// Collects and prints the reports of the hosts.

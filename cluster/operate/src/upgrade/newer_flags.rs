@@ -53,7 +53,8 @@ fn refused_flags(command: &CommandLine, data_dir: &Path) -> anyhow::Result<Vec<S
     let binary = Saved::of(data_dir).binary;
     let (role, words) = command.0.split_first().context("the host's command line is empty")?;
     let takes = |words: &[String]| -> anyhow::Result<bool> {
-        match process::output(process::coracle(&binary, &[role.as_str()]).args(words).arg("--help")) {
+        match process::output(process::coracle(&binary, &[role.as_str()]).args(words).arg("--help"))
+        {
             Ok(_) => Ok(true),
             Err(error) if error.to_string().contains(UNKNOWN_FLAG) => Ok(false),
             Err(error) => Err(error.context("the previous release refuses this host's settings")),

@@ -47,7 +47,7 @@ impl PlainUnit {
             service.command("install")
         );
         let mut command = next_settings(data_dir)?.command_line(data_dir);
-newer_flags::remove(&mut command, data_dir)?;
+        newer_flags::remove(&mut command, data_dir)?;
         let text = text.replacen(start.line, &start.with_command(&command), 1);
         Ok(Some(Self { service, text }))
     }

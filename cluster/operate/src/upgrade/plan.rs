@@ -131,7 +131,7 @@ mod tests {
             saved: Some(release("0.8.0")),
             has_store: true,
             restarts_pods: false,
-dropped_flags: Vec::new(),
+            dropped_flags: Vec::new(),
             peers: (role == Role::Server).then(|| peers::Peers {
                 url: node.into(),
                 others: vec![if node == "a" { "b" } else { "a" }.to_owned()],

@@ -99,9 +99,9 @@ pub struct Report {
     pub servers: Vec<Server>,
     /// The present servers, for a command that replaces the store.
     pub peers: Option<Peers>,
-/// The flags that a rollback leaves out, because the previous binary lacks them.
-#[serde(default)]
-pub dropped_flags: Vec<String>,
+    /// The flags that a rollback leaves out, because the previous binary lacks them.
+    #[serde(default)]
+    pub dropped_flags: Vec<String>,
 }
 
 impl Report {
@@ -128,7 +128,7 @@ impl Report {
             running,
             saved: None,
             peers: None,
-dropped_flags: Vec::new(),
+            dropped_flags: Vec::new(),
             has_store: record.external_etcd()?.is_none(),
             servers: if record.role == settings::Role::Server {
                 servers(path)?
@@ -148,11 +148,11 @@ dropped_flags: Vec::new(),
         );
         let before: Self = files::read_json(&file)?;
         let pid = process::find(path)?;
-let mut dropped_flags = Vec::new();
+        let mut dropped_flags = Vec::new();
         // A process that would not come back as it is must be refused before any host stops.
         if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
-dropped_flags = newer_flags::check(pid, path)?;
+            dropped_flags = newer_flags::check(pid, path)?;
         }
         PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));

@@ -99,10 +99,10 @@ impl Step {
             Self::CheckReplaced => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.check()),
             Self::PutBackStore => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.perform()),
             Self::Revert => {
-let mut instance = instance(path)?;
-newer_flags::remove(&mut instance.arguments, path)?;
-revert(&instance)
-}
+                let mut instance = instance(path)?;
+                newer_flags::remove(&mut instance.arguments, path)?;
+                revert(&instance)
+            }
         }
     }
 }
