@@ -32,6 +32,8 @@ class Page(unittest.TestCase):
         script = f"echo '{MARKUP}'; for n in $(seq 9999); do echo line $n; sleep 1; done"
         cls.shop.kubectl("run talker --image=coracle/hello:1 --command -- sh -c", script)
         cls.shop.kubectl("wait pod/talker --for=condition=Ready")
+        # The same holds for an IPv6 address, which is confirmed a second or two after its interface.
+        until("settled addresses", lambda: "tentative" not in cls.shop.first.ip("address"))
         cls.dashboard = cls.shop.dashboard()
         cls.tab = cls.enterClassContext(browser(cls.shop.first))
 
