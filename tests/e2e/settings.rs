@@ -286,5 +286,5 @@ fn a_flag_that_the_previous_release_lacks_stops_a_rollback_before_the_restart() 
     let process = shell.ok("cat data/lock");
     shell.refuses("coracle upgrade rollback", "does not know --tls-san");
     assert_eq!(shell.ok("cat data/lock"), process);
-    shell.ok("cmp coracle former/coracle; coracle down");
+    shell.ok("cmp coracle former/coracle && coracle down");
 }
