@@ -45,6 +45,10 @@ def missing_cni_plugins() -> list[str]:
     return [] if found else ["the CNI plugins"]
 
 
+def missing_previous_release() -> list[str]:
+    return [] if Path(os.environ.get("OLD", "")).is_file() else ["the previous release's binary in $OLD"]
+
+
 def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
     """Scripts without flags for them read the binary from $CORACLE, and upstream's programs from $PEERS."""
 
@@ -73,6 +77,13 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         Trial("network", [HERE / "network/run", *BACKENDS], [*cluster, "dig", "bird"]),
         Trial("wireguard", [HERE / "network/run", "wireguard"], [*cluster, "dig"], probe=missing_wireguard),
         Trial("upgrade", [HERE / "operations/upgrade"], cluster),
+        Trial(
+            "releases",
+            [HERE / "releases/run", tested, f"--logs={logs}/releases"],
+            [*cluster, "busybox", "helm", "nsenter", "pg_config"],
+            probe=missing_previous_release,
+        ),
+        Trial("releases-parts", [HERE / "operations/releases"], [*cluster, "jq"], probe=missing_previous_release),
         Trial("services", [HERE / "operations/services"], [*cluster, "/lib/systemd/systemd"]),
         Trial("bucket", [HERE / "operations/bucket"], [*cluster, "weed"]),
         Trial(

@@ -76,12 +76,13 @@ def private_mounts() -> Iterator[None]:
             kill_all(neighbours)
 
 
-def neighbours() -> list[str]:
-    """The other processes in this thread's mount namespace, which orphans do not leave."""
-    found, mounts = [], (OWN / "mnt").readlink()
+def neighbours(member: int | None = None) -> list[str]:
+    """The other processes in the mount namespace of `member` or of this thread, which orphans do not leave."""
+    found = []
+    mounts = (Path(f"/proc/{member}/ns/mnt") if member else OWN / "mnt").readlink()
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # It has ended.
-            if (process / "ns/mnt").readlink() == mounts and int(process.name) != os.getpid():
+            if (process / "ns/mnt").readlink() == mounts and int(process.name) != (member or os.getpid()):
                 found.append(process.name)
     return found
 

@@ -17,18 +17,24 @@ KINDS = "statefulsets,controllerrevisions,services,secrets,serviceaccounts,persi
 
 
 class Shop:
-    def __init__(self, cluster: Cluster, binary: Path) -> None:
+    def __init__(self, cluster: Cluster, binary: Path, namespace: str = "shop") -> None:
         self.cluster, self.binary = cluster, binary
+        self.namespace = namespace
 
     def call(self, program: str | Path, *words: str | Path) -> str:
         """On a machine that has nothing of the cluster but its kubeconfig."""
-        return self.cluster.lab.switch.run(program, *words, f"--kubeconfig={self.cluster.kubeconfig}", "-n", "shop")
+        return self.cluster.lab.switch.run(program, *words, f"--kubeconfig={self.cluster.kubeconfig}", "-n", self.namespace)
+
+    def install(self) -> None:
+        self.call("helm", "install", "db", HERE / "chart", "--create-namespace", "--wait")
+        until("a table", lambda: self.sql("create table rows as select generate_series(1, 1000)") == [])
 
     def sql(self, statement: str) -> list[str]:
-        return self.cluster.kubectl("-n shop exec db-0 -- psql -XAtq -h 127.0.0.1 -c", statement).split()
+        return self.cluster.kubectl(f"-n {self.namespace} exec db-0 -- psql -XAtq -h 127.0.0.1 -c", statement).split()
 
     def uids(self) -> dict[str, str]:
-        found = self.cluster.get(f"-n shop {KINDS}")["items"]
+        found = self.cluster.get(f"-n {self.namespace} {KINDS}")["items"]
+        found = [one for one in found if one.get("spec", {}).get("claimRef", one["metadata"])["namespace"] == self.namespace]
         return {f"{one['kind']} {one['metadata']['name']}": one["metadata"]["uid"] for one in found}
 
     def expect_rows(self) -> None:
@@ -56,8 +62,7 @@ def start(lab: Lab, binary: Path) -> Cluster:
 def lose_and_recover(lab: Lab, binary: Path) -> None:
     cluster = start(lab, binary)
     shop = Shop(cluster, binary)
-    shop.call("helm", "install", "db", HERE / "chart", "--create-namespace", "--wait")
-    until("a table", lambda: shop.sql("create table rows as select generate_series(1, 1000)") == [])
+    shop.install()
     before = shop.uids()
 
     cluster.kubectl("delete namespace shop --as=intern --as-group=system:masters --wait=false")

@@ -26,7 +26,12 @@ spec:
       - name: db
         image: localhost/postgres:1
         imagePullPolicy: Never
-        command: [sh, -c, "[ -d /data/db ] || initdb -A trust --locale C -D /data/db; exec postgres -D /data/db"]
+        command:
+        - sh
+        - -c
+        - |
+          [ -d /data/db ] || { initdb -A trust --locale C -D /data/db && echo 'host all all all trust' >>/data/db/pg_hba.conf; }
+          exec postgres -D /data/db -h '*'
         envFrom: [{secretRef: {name: db}}]
         volumeMounts: [{name: data, mountPath: /data}]
   volumeClaimTemplates:

@@ -1,0 +1,1 @@
+"""An upgrade from the previous release, its rollback, and the upgrade again."""
