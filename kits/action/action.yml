@@ -8,6 +8,8 @@ inputs:
     description: Path of a program that an earlier step has built or fetched.
   envtest:
     description: With `api`, `cleanup` or `cluster`, envtest starts Coracle at that level in later steps.
+  prepare_runner:
+    description: With `true`, uses sudo to set up what real pods need. That is the default only on GitHub's own runners.
 
   # Those of helm/kind-action. They have no defaults here, since any one of them asks for a cluster.
   install_only:

@@ -1,8 +1,14 @@
-// Deletes the cluster that the script `cluster` has noted in the action's state.
+// Removes the cluster and the AppArmor profile that the scripts have noted in the action's state.
 const { spawnSync } = require("node:child_process");
 
-const { STATE_kind: kind, STATE_cluster: name, INPUT_IGNORE_FAILED_CLEAN: ignore } = process.env;
+const { STATE_kind: kind, STATE_cluster: name, STATE_profile: profile, INPUT_IGNORE_FAILED_CLEAN: ignore } = process.env;
+const results = [];
 if (name) {
-  const { status } = spawnSync(kind, ["delete", "cluster", `--name=${name}`], { stdio: "inherit" });
-  process.exitCode = ignore === "true" ? 0 : (status ?? 1);
+  results.push(spawnSync(kind, ["delete", "cluster", `--name=${name}`], { stdio: "inherit" }));
 }
+// The profile goes last, because deleting a rootless cluster needs a user namespace too.
+if (profile) {
+  const unload = ["--non-interactive", "apparmor_parser", "--remove", "--skip-cache"];
+  results.push(spawnSync("sudo", unload, { input: `${profile}\n`, stdio: ["pipe", "inherit", "inherit"] }));
+}
+process.exitCode = ignore === "true" || results.every(({ status }) => status === 0) ? 0 : 1;

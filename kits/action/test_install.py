@@ -16,6 +16,8 @@ RECORDER = '#!/bin/sh\necho "${0##*/} $*" >>"$RUNNER_TEMP/calls"\n[ "$2" != clus
 def step(script: str, temporary: Path, variables: dict[str, str]) -> subprocess.CompletedProcess[str]:
     runner = {"RUNNER_TEMP": str(temporary), "HOME": str(temporary), "XDG_CACHE_HOME": str(temporary)}
     runner |= {name: str(temporary / name) for name in FILES}
+    # The gate may itself run on GitHub, and must not change its runner.
+    runner["RUNNER_ENVIRONMENT"] = "self-hosted"
     command = ["node", str(Path(os.environ["ACTION"], script))]
     environment = {**os.environ, **runner, **variables}
     return subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, check=False)
@@ -91,6 +93,7 @@ def test_a_cluster_that_the_step_has_not_created_is_not_deleted(tmp_path: Path) 
         ({"BASE": PACKAGES, "BINARY": "/bin/true"}, "exclude each other"),
         ({"BASE": PACKAGES, "ENVTEST": "true"}, "use api, cleanup or cluster"),
         ({"BASE": PACKAGES, "REGISTRY": "yes"}, "use true or false"),
+        ({"BASE": PACKAGES, "PREPARE_RUNNER": "yes"}, "prepare_runner is"),
         ({"BASE": PACKAGES, "CLOUD_PROVIDER": "true"}, "extraPortMappings"),
         ({"BINARY": "/no/coracle"}, "is no file"),
         ({"BINARY": "/bin/false"}, "does not run"),
