@@ -38,13 +38,19 @@ jobs:
           rustup target add "$TARGET"
       - name: Compile
         run: env "CC_${TARGET//-/_}=musl-gcc" tools/packaging/build --target "$TARGET"
+      - uses: ./kits/action
+        with:
+          base: target/packages
+          cluster_name: release
+      - name: Check that the program names its commit
+        run: coracle version | grep "$(git rev-parse --short=7 HEAD)"
+      - name: Run pods on the runner as the action has prepared it
+        run: coracle doctor --cluster release
+      # After the action's test, because this allows user namespaces to every program.
       - name: Install the program and run a pod
         run: |
           sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
           sudo env "PATH=$PATH" tools/packaging/first-pod target/packages
-      - uses: ./kits/action
-        with:
-          base: target/packages
       - name: Start a test cluster from the action's program, the wheel and the npm packages
         run: |
           coracle run -- true
