@@ -68,6 +68,14 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         Trial("kind", [*suite, "--selection=kind", f"--out={logs}/kind"], [*SUITE, "wget", "conntrack"]),
         Trial("hosts", [HERE / "hosts/run", f"--logs={logs}/hosts"], MACHINES),
         Trial("week", [HERE / "hosts/week/run", f"--logs={logs}/week"], [*MACHINES, "mmdebstrap", "curl"]),
+        *(
+            Trial(
+                f"install-{way}",
+                [HERE / "install/run", way, tested, f"--logs={logs}/install-{way}"],
+                [*LAB, "mmdebstrap", "nsenter", "busybox", "cargo", "git"],
+            )
+            for way in ("script", "deb", "git", "clone")
+        ),
         Trial("chaos", [HERE / "chaos/run", tested, "--duration=20m", f"--keep={logs}/chaos"], [*LAB, "cc", "mkfs.ext4"]),
         Trial("walk", [HERE / "walk/run", tested, "--steps=143", f"--keep={logs}/walk"], [*LAB, "busybox", "newuidmap"]),
         *(
