@@ -46,7 +46,7 @@ pub struct ServiceOptions {
     #[setting(scope = FirstNode, common(Up, Server))]
     #[setting(file = One("addons.ingress"), ignored_in_tests)]
     pub ingress: bool,
-    /// Serve Gateway API, and install its definitions unless the cluster has them
+    /// Serve Gateway API, and install its CRDs unless the cluster has them
     #[arg(long, group = "edge")]
     #[setting(scope = FirstNode, common(Up, Server))]
     #[setting(file = One("addons.gateway"), ignored_in_tests)]
@@ -55,7 +55,7 @@ pub struct ServiceOptions {
     #[arg(long, value_name = "NAME", requires = "gateway", value_parser = class_name)]
     #[setting(scope = FirstNode, file = Each("addons.gatewayClasses"), ignored_in_tests)]
     pub gateway_class: Vec<String>,
-    /// Manifest with the definitions of Gateway API [default: those of its release 1.6.3, which are downloaded]
+    /// Manifest with the CRDs of Gateway API [default: those of its release 1.6.3, which are downloaded]
     #[arg(long, value_name = "FILE", requires = "gateway")]
     #[setting(scope = Machine, file = One("addons.gatewayDefinitions"), ignored_in_tests)]
     pub gateway_definitions: Option<Input>,

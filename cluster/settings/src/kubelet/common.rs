@@ -15,7 +15,7 @@ const EXTERNAL: &str = "external";
 
 #[derive(Clone, Debug, Declared)]
 pub struct CommonOptions {
-    /// Maximum number of pods on a node [default: 110]
+    /// Maximum number of pods on a node [default: 110; in a test cluster 250]
     #[arg(long, value_name = "N")]
     #[setting(scope = EachNode, topic = Nodes)]
     pub max_pods: Option<u32>,
