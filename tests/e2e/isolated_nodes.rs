@@ -437,6 +437,17 @@ fn a_service_stops_the_pods_of_its_workers_with_their_hooks() {
 }
 
 #[test]
+fn a_mount_may_cover_the_place_of_the_nodes_program() {
+    let tools = tempfile::tempdir().expect("a temporary directory");
+    fs::write(tools.path().join("tool"), "").expect("written");
+    let mount = format!("--mount={}:/usr/local/bin", tools.path().display());
+    let cluster = isolated(Up::containers(), &[&mount]).start();
+    cluster.kubectl(&["run", "web", "--image=coracle/hello:1"]).ok();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]).ok();
+    assert_eq!(node(&cluster, &["exec", "1", "ls", "/usr/local/bin"]).ok().trim(), "tool");
+}
+
+#[test]
 fn a_node_that_cannot_start_fails_the_start_with_its_own_error() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = directory.path().join("policy.yaml");

@@ -27,6 +27,8 @@ pub const STORE_PORT: u16 = 2379;
 /// Has the directories of the files that a node writes to the machine, by their flags.
 const OUTPUTS: &str = "/run/coracle-outputs";
 const SERVER_TOKEN: &str = "/run/coracle-server-token";
+/// This binary within a node on which a `--mount` covers [`PROGRAM`].
+const UNCOVERED_PROGRAM: &str = "/run/coracle-program/coracle";
 const PULL_RECORDS: &str = Entry::PullRecords.name();
 
 pub struct Plan {
@@ -154,12 +156,15 @@ impl Plan {
             let source = all.store_directory(&self.data_dir, number);
             mounts.push(Mount::writable(source, self.data_dir_within(role, number)));
         }
-        mounts.push(Mount { target: PROGRAM.into(), ..Mount::shown(&self.program) });
+        let named = self.named_mounts(number);
+        let is_covered = named.iter().any(|mount| Path::new(PROGRAM).starts_with(&mount.target));
+        let program = if is_covered { UNCOVERED_PROGRAM } else { PROGRAM };
+        mounts.push(Mount { target: program.into(), ..Mount::shown(&self.program) });
         mounts.extend(self.shared());
         let cache = image_cache::mount(self.image_cache.as_deref());
         let cache_variable = image_cache::variable(cache.as_ref().map(|one| one.target.as_path()));
         mounts.extend(cache);
-        mounts.extend(self.named_mounts(number));
+        mounts.extend(named);
         let mut words =
             [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
         let (mut files, outdated) =
@@ -187,7 +192,7 @@ impl Plan {
         };
         let variables = vec![("PATH".to_owned(), local::isolated::PATH.to_owned()), cache_variable];
         let variables = self.with_confinement(variables);
-        let command = NodeCommand { program: PROGRAM.into(), words, variables };
+        let command = NodeCommand { program: program.into(), words, variables };
         Spec { name: all.name(number), root, command, socket: None }
     }
 
