@@ -7,18 +7,11 @@ import subprocess
 from lab import TIMEOUT, Failure, run, until
 from lab.images import installed, save, tar
 
-from .pages import ROOT
+from .pages import RESULTS, ROOT
 from .system import CLONE, USER, System, child_of
 
 # The beginnings of the commands that download packages. They have no time limit but that of the whole trial.
 DOWNLOADING = ("sudo apt", "cargo install", "tests/run")
-# A reader is slower than a script, so a command that begins like this is repeated until it prints the text.
-RESULTS = {
-    "curl -sS http://localhost": "Hello from my own image",
-    "coracle status": "default/broken",
-    "kubectl logs broken": "/etc/app.conf",
-    "kubectl --kubeconfig restored/": "web",
-}
 
 
 class Newcomer:
@@ -70,8 +63,6 @@ class Newcomer:
 
     def follow(self, lines: list[str]) -> None:
         """Types the README's examples. Docker is installed only when one calls it."""
-        if unused := [start for start in RESULTS if not any(line.startswith(start) for line in lines)]:
-            raise Failure(f"the README has no commands for these rows of RESULTS: {unused}")
         for line in lines:
             if line.startswith("docker ") and not self._system.path("/usr/bin/docker").exists():
                 self._install_docker()
