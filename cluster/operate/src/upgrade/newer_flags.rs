@@ -1,17 +1,19 @@
 //! The settings of a host that its previous binary refuses.
 //!
-//! One that the user has added since the upgrade stops a rollback before any restart. Others are left out: the newer
-//! release has derived them by itself, as from k3s's defaults.
+//! One on the command line or in a `coracle.yaml` stops a rollback before any restart. Others are named and left out,
+//! because the newer release derives some by itself from k3s's file and variables.
 
 use std::path::Path;
 
 use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
 use local::process;
+use local::service::unit::Service;
 use settings::cluster_file::API_VERSION;
 use settings::{Record, key};
 
 use super::report::Saved;
+use super::rollback::next_settings;
 
 /// Only these words of a released binary tell an unknown flag from a refused value, which must not be dropped.
 const UNKNOWN_FLAG: &str = "unexpected argument";
@@ -39,6 +41,26 @@ pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
         "the previous release does not know {}; restart this host without that setting, and repeat the rollback",
         chosen.join(", ")
     );
+    Ok(refused)
+}
+
+/// As [`check`], for a host that is down. It may be unable to restart, so only a flag in its unit is refused.
+pub fn check_stopped(data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    // A damaged record must not bar the way back, whose start does not need it.
+    let Ok(record) = next_settings(data_dir) else { return Ok(Vec::new()) };
+    let refused = refused_flags(&record.command_line(data_dir), data_dir)?;
+    if let Some(service) = Service::of_directory(data_dir).filter(Service::is_ours) {
+        let file = service.unit_file();
+        let unit = base::textfile::read(&file)?;
+        let commands = unit.lines().filter(|line| line.starts_with("ExecStart="));
+        for flag in commands.flat_map(|line| line.split([' ', '"'])).map(name) {
+            ensure!(
+                !refused.iter().any(|unknown| unknown == flag),
+                "the previous release does not know {flag}; remove it from {}, and repeat the rollback",
+                file.display()
+            );
+        }
+    }
     Ok(refused)
 }
 

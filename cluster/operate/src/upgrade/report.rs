@@ -148,12 +148,11 @@ impl Report {
         );
         let before: Self = files::read_json(&file)?;
         let pid = process::find(path)?;
-        let mut dropped_flags = Vec::new();
         // A process that would not come back as it is must be refused before any host stops.
-        if let Some(pid) = pid {
+        let dropped_flags = if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
-            dropped_flags = newer_flags::check(pid, path)?;
-        }
+            newer_flags::check(pid, path)?
+} else { newer_flags::check_stopped(path)? };
         PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
         Ok(Self { running: running.transpose()?, saved: before.running, dropped_flags, ..before })
