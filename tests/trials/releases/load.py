@@ -23,7 +23,7 @@ class Load:
         self._servers = servers
         self._tls = tls_of(shop.cluster.kubeconfig)
         self._stop = threading.Event()
-        self._acknowledged: list[str] = []
+        self._acknowledged: dict[str, list[str]] = {server: [] for server in servers}
         self._visits = 0
         self._failed_visits: list[str] = []
 
@@ -49,7 +49,7 @@ class Load:
                 client.create(SECRETS, name, stringData={"name": name})
             except ERRORS:
                 continue  # A server that restarts takes no writes.
-            self._acknowledged.append(name)
+            self._acknowledged[client.connection.host].append(name)
 
     def _visit(self) -> None:
         for server in itertools.cycle(self._servers):
@@ -66,13 +66,13 @@ class Load:
         return self._shop.call("kubectl", "logs", "writer").splitlines()
 
     def _counts(self) -> tuple[int, ...]:
-        return len(self._acknowledged), len(self._writer_log()), self._visits
+        return *map(len, self._acknowledged.values()), len(self._writer_log()), self._visits
 
     def check(self) -> str:
         """Fails if any part of the load has stalled, or has lost something. Returns a summary."""
         before = until("the writer's log", self._counts)
         until("more load", self._counts, lambda now: all(new > old for new, old in zip(now, before, strict=True)))
-        written = set(self._acknowledged)
+        written = set(itertools.chain(*self._acknowledged.values()))
         for server in self._servers:
             secrets = Client(server, self._tls).get(SECRETS)["items"]
             lost = written - {base64.b64decode(secret["data"]["name"]).decode() for secret in secrets}

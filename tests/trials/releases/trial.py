@@ -43,7 +43,7 @@ class Trial:
             host.start(role, flags)
             host.sh(f"coracle image import {archive} --data-dir=/var/lib/coracle")
         self.cluster.kubeconfig.write_text(first.sh("coracle server kubeconfig"))
-        until("three voters", lambda: first.sh("coracle server ls"), lambda table: "learner" not in table)
+        until("three voters", lambda: first.sh("coracle server ls"), lambda table: table.count("voter") + table.count("leader") == 3)
 
     def run(self) -> None:
         archive, outlet, kiosk = (Shop(self.cluster, self.new, name) for name in ("archive", "outlet", "kiosk"))
@@ -134,6 +134,7 @@ class Trial:
         try:
             self.shop.call(self.old, "undo", update, "--yes")
         except Failure as refusal:
+            assert "no longer has its former state" in str(refusal), refusal
             print(f"the old release cannot undo the update: {refusal}", flush=True)
             assert self.price() == "new", self.price()
         else:

@@ -152,7 +152,9 @@ impl Report {
         let dropped_flags = if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
             newer_flags::check(pid, path)?
-} else { newer_flags::check_stopped(path)? };
+        } else {
+            newer_flags::check_stopped(path)?
+        };
         PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
         Ok(Self { running: running.transpose()?, saved: before.running, dropped_flags, ..before })
