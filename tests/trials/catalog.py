@@ -77,7 +77,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             for way in ("script", "deb", "git", "clone")
         ),
         Trial("chaos", [HERE / "chaos/run", tested, "--duration=20m", f"--keep={logs}/chaos"], [*LAB, "cc", "mkfs.ext4"]),
-        Trial("walk", [HERE / "walk/run", tested, "--steps=143", f"--keep={logs}/walk"], [*LAB, "busybox", "newuidmap"]),
+        Trial("walk", [HERE / "walk/run", tested, "--steps=143", f"--keep={logs}/walk"], [*cluster, "busybox", "newuidmap"]),
         *(
             Trial(f"availability-{scenario}", [*availability, scenario], [*cluster, "dig", checker])
             for scenario in ("three", "witness", "external")
