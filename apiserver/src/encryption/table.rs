@@ -32,7 +32,7 @@ pub enum Refusal {
     )]
     NothingInCommon { prefix: String },
     #[error(
-        "server {server} runs an earlier release and may lack {provider}; first add that as the \
+        "server {server} runs Coracle 0.1.0 and may lack {provider}; first add that as the \
          second entry of the EncryptionConfiguration on all servers"
     )]
     Unannounced { server: String, provider: String },

@@ -208,7 +208,7 @@ fn check_understood(query: &[(&str, String)], page: &Changes) -> Result<(), Erro
         Some(flag) if page.reach.is_none() => Err(Error::Refused {
             code: 400,
             message: format!(
-                "the server is of an earlier release, which does not support {flag}; upgrade it, or select from \
+                "the server runs Coracle 0.1.0, which does not support {flag}; upgrade it, or select from \
                  the output of `coracle history -o json`"
             ),
         }),

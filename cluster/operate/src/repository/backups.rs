@@ -282,7 +282,7 @@ impl Repository {
 
 fn shown(backup: &Listed) -> String {
     let Lineage { line, writer, .. } = &backup.lineage;
-    let place = writer.as_ref().map_or("an earlier release", |writer| &writer.place);
+    let place = writer.as_ref().map_or("Coracle 0.1.0", |writer| &writer.place);
     format!("{} (line {line}, from {})", backup.name, local::output::printable(place))
 }
 

@@ -51,7 +51,7 @@ impl<'a> Undo<'a> {
         })?;
         ensure!(
             journal.number > 0 || further_members(data_dir).is_empty(),
-            "an earlier release made {}, which lacks the other control planes; restore a backup",
+            "Coracle 0.1.0 made {}, which lacks the other control planes; restore a backup",
             journal.name
         );
         require_own_disks(data_dir, &journal)?;

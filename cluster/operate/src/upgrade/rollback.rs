@@ -72,7 +72,7 @@ pub fn pending_undo(path: &Path) -> anyhow::Result<Option<Undo<'_>>> {
     let undo = Undo::find(path, None).context("there is no `rollback --data` to undo")?;
     ensure!(
         undo.cause() != Cause::Restore,
-        "the store was last replaced by a restore, or by an earlier release; see `coracle restore --undo`"
+        "the store was last replaced by a restore, or by Coracle 0.1.0; see `coracle restore --undo`"
     );
     Ok((undo.cause() == Cause::Rollback || undo.is_interrupted()).then_some(undo))
 }

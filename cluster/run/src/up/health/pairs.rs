@@ -80,7 +80,7 @@ async fn ask(admin: &kube::Client, peer: &Peer, targets: Vec<&Peer>) -> Outcome 
         .context("no answer in time")?
     {
         Err(kube::Error::Api(status)) if status.code == 404 => {
-            anyhow::bail!("its kubelet is upstream's, or of an earlier release")
+            anyhow::bail!("its kubelet is upstream's, or that of Coracle 0.1.0")
         }
         answer => answer?,
     };

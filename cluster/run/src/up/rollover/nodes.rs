@@ -134,7 +134,7 @@ impl Goal {
             let is_down = answer.as_ref().map_or(!node.is_ready(), Option::is_none);
             let shortfall = match answer {
                 Ok(Some(certificates)) => self.shortfall(&certificates).map(str::to_owned),
-                Ok(None) => Some("runs an earlier release, and needs an upgrade".to_owned()),
+                Ok(None) => Some("runs Coracle 0.1.0, and needs an upgrade".to_owned()),
                 Err(_) if is_down => Some("is down".to_owned()),
                 Err(error) => Some(format!("cannot be asked ({error})")),
             };
