@@ -1,4 +1,4 @@
-//! How the build script finds the commit that `coracle version` names.
+//! The build script's search for the commit that `coracle version` names.
 
 #[path = "../commit/find.rs"]
 mod find;

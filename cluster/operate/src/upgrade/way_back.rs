@@ -1,4 +1,4 @@
-//! What a previous release does with the data of a later one. An upgrade and a rollback say it before they begin.
+//! The limits of a previous release with the data of a later one, which an upgrade and a rollback state beforehand.
 //!
 //! A release that writes something which its predecessor cannot use adds a row to [`LIMITS`].
 
