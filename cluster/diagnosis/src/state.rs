@@ -44,8 +44,6 @@ pub struct State {
 pub struct Evidence {
     /// The newest first.
     pub changes: Vec<Change>,
-    /// True if no change of the last day is left out.
-    pub has_all_changes: bool,
     /// The last lines of a failing container, without the values of its Secrets, by the UID of its pod.
     pub logs: HashMap<String, String>,
     /// The TCP addresses on which a pod listens, by its UID.

@@ -64,12 +64,6 @@ impl Notices {
         );
     }
 
-    /// Takes back all earlier warnings about an object, so those that still hold have to follow.
-    pub(crate) fn resolve<K: Resource<DynamicType = ()>>(&self, object: &K) {
-        let message = "a fault has ended; any that remain are reported again";
-        self.events.event(object, EventType::Normal, "Resolved", message);
-    }
-
     pub(crate) fn about_node(&self, reason: &str, message: String) {
         tracing::warn!("{message}");
         let name = Some(self.node.clone());

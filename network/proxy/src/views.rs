@@ -107,6 +107,13 @@ pub struct LoadBalancer {
 pub struct Published {
     pub ip: Box<str>,
     pub ip_mode: Box<str>,
+    pub ports: Box<[PortStatus]>,
+}
+
+#[view("core.v1.PortStatus", "networking.v1.IngressPortStatus")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct PortStatus {
+    pub error: Box<str>,
 }
 
 /// Has all fields, because a patch repeats the conditions of others.

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use diagnosis::fields::{encode, text};
 use diagnosis::read::{Error, JSON, METADATA_LIST};
 use diagnosis::{Kind, State};
-use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -22,9 +21,6 @@ const RETRY: Duration = Duration::from_millis(500);
 const REFUSED_RETRY: Duration = Duration::from_secs(10);
 /// Time for which a kind keeps its objects while its lists fail. The link notices a lost server sooner.
 const MAX_STALE: Duration = Duration::from_secs(6);
-/// There are several events for each pod. The first picture needs only the warnings, and the events that take them back.
-const FIRST_EVENTS: [&str; 2] =
-    ["&fieldSelector=type%3DWarning", "&fieldSelector=reason%3DResolved"];
 
 struct Collection {
     shared: Arc<Shared>,
@@ -37,7 +33,8 @@ pub async fn follow(shared: Arc<Shared>, kind: Kind, listing: mpsc::Sender<()>) 
     let path = kind.path(shared.facts().state.namespace.as_deref());
     let collection = Collection { shared: shared.clone(), kind, path };
     let mut listing = Some(listing);
-    if kind == Kind::Event && collection.list(&FIRST_EVENTS).await.is_ok() {
+    // There are several events for each pod, of which the first picture needs only the warnings.
+    if kind == Kind::Event && collection.list("&fieldSelector=type%3DWarning").await.is_ok() {
         listing.take();
         shared.latest().await;
     }
@@ -49,7 +46,7 @@ pub async fn follow(shared: Arc<Shared>, kind: Kind, listing: mpsc::Sender<()>) 
         }
         shared.api.live().await;
         let since = stale_since.take().unwrap_or_else(Instant::now);
-        let listed = collection.list(&[""]).await;
+        let listed = collection.list("").await;
         if let Err(error) = &listed {
             stale_since = shared.api.is_live().then_some(since);
             let stale_for = stale_since.map(|it| it.elapsed()).unwrap_or_default();
@@ -79,18 +76,9 @@ fn note(state: &mut State, kind: Kind, error: &Error, stale_for: Duration) {
 }
 
 impl Collection {
-    /// Replaces the kind's objects with those that match any selector. Returns the last list's resourceVersion.
-    async fn list(&self, selectors: &[&str]) -> Result<String, Error> {
+    /// Returns the list's resourceVersion.
+    async fn list(&self, selector: &str) -> Result<String, Error> {
         let mut objects = Vec::new();
-        let mut version = String::new();
-        for selector in selectors {
-            version = self.read_pages(selector, &mut objects).await?;
-        }
-        self.shared.update(|facts| facts.replace(self.kind, objects));
-        Ok(version)
-    }
-
-    async fn read_pages(&self, selector: &str, objects: &mut Vec<Value>) -> Result<String, Error> {
         let accept = if self.kind.is_metadata_only() { METADATA_LIST } else { JSON };
         let mut token = String::new();
         for _ in 0..MAX_PAGES {
@@ -99,6 +87,7 @@ impl Collection {
             objects.extend(page.items.into_iter().flatten().map(|Object(object)| object));
             token = encode(text(&page.metadata, "/continue"));
             if token.is_empty() {
+                self.shared.update(|facts| facts.replace(self.kind, objects));
                 return Ok(text(&page.metadata, "/resourceVersion").to_owned());
             }
         }

@@ -38,10 +38,7 @@ pub fn evidence(source: &dyn Source, state: &State, now: Timestamp) -> Evidence 
         .map(|it| format!("/namespaces/{}", encode(it)))
         .unwrap_or_default();
     match get::<Changes>(source, &format!("{PREFIX}{scope}/changes?{RECENT}")) {
-        Ok(changes) => {
-            evidence.has_all_changes = changes.recording && changes.before.is_none();
-            evidence.changes = changes.items;
-        }
+        Ok(changes) => evidence.changes = changes.items,
         Err(error) => skip(&mut evidence, "recent changes", &error.why()),
     }
     complete_commands(source, &scope, &mut evidence);

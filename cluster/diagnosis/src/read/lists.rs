@@ -11,12 +11,8 @@ const PAGE: usize = 500;
 /// Upstream's limit of 150,000 pods, and as many again that have finished.
 const MAX_PAGES: usize = 600;
 /// The events that rules read. Most others tell of pods that start as they should.
-const DIAGNOSED_EVENTS: [(&str, &str); 4] = [
-    ("type", "Warning"),
-    ("reason", "Killing"),
-    ("reason", "CertificateIssued"),
-    ("reason", "Resolved"),
-];
+const DIAGNOSED_EVENTS: [(&str, &str); 3] =
+    [("type", "Warning"), ("reason", "Killing"), ("reason", "CertificateIssued")];
 
 /// True for an event that no rule reads.
 pub fn is_routine(event: &Value) -> bool {

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::network::policies::Policies;
-use crate::fields::{is_internal, name, namespace, revision, since, text, uid};
+use crate::fields::{is_internal, name, namespace, since, text, uid};
 use crate::finding::{Finding, Shown};
 use crate::spec::is_deleted;
 use crate::words::{MAX_CANDIDATES, is_similar, is_typo};
@@ -34,14 +34,6 @@ pub struct Context<'a> {
     pub vacating: HashSet<Reference>,
     /// By the UID of their object, the newest first.
     events: HashMap<&'a str, Vec<&'a Value>>,
-    /// The newest event `Resolved` of an object, by its UID.
-    resolutions: HashMap<&'a str, &'a Value>,
-}
-
-/// The times of events are whole seconds, so their revisions order those of one second.
-fn is_before(event: &Value, other: &Value) -> bool {
-    (text(event, "/lastTimestamp"), revision(event))
-        < (text(other, "/lastTimestamp"), revision(other))
 }
 
 impl<'a> Context<'a> {
@@ -58,13 +50,6 @@ impl<'a> Context<'a> {
                 since(event, "/lastTimestamp", now).or_else(|| since(event, "/eventTime", now))
             });
         }
-        let mut resolutions: HashMap<&str, &Value> = HashMap::new();
-        for event in state.all(Kind::Event).filter(|it| it["reason"] == "Resolved") {
-            let newest = resolutions.entry(text(event, "/involvedObject/uid")).or_insert(event);
-            if is_before(newest, event) {
-                *newest = event;
-            }
-        }
         let leaving = state.all(Kind::Pod).filter(|pod| {
             is_deleted(pod) && since(pod, "/metadata/deletionTimestamp", now) < Some(GRACE)
         });
@@ -72,17 +57,7 @@ impl<'a> Context<'a> {
         let services_by_ip =
             state.all(Kind::Service).map(|it| (text(it, "/spec/clusterIP"), it)).collect();
         let policies = Policies::new(state, &graph);
-        Self {
-            state,
-            commands,
-            now,
-            graph,
-            policies,
-            services_by_ip,
-            vacating,
-            events,
-            resolutions,
-        }
+        Self { state, commands, now, graph, policies, services_by_ip, vacating, events }
     }
 
     /// Time since the stamp at a JSON pointer; zero without one.
@@ -117,12 +92,6 @@ impl<'a> Context<'a> {
     /// The newest event with one of these reasons.
     pub fn event(&self, object: &Value, reasons: &[&str]) -> Option<&'a Value> {
         self.events(object).iter().copied().find(|event| reasons.contains(&text(event, "/reason")))
-    }
-
-    /// True if the proxy has taken this warning back.
-    pub fn is_resolved(&self, warning: &Value) -> bool {
-        let resolution = self.resolutions.get(text(warning, "/involvedObject/uid"));
-        resolution.is_some_and(|resolution| is_before(warning, resolution))
     }
 
     /// A mistake in an object, with the command that edits it.

@@ -152,45 +152,27 @@ fn the_proxy_stands_in_for_an_absent_controller() {
 }
 
 #[test]
-fn a_refusal_stands_until_its_ingress_changes() {
-    for (changed, has_all_changes, problems, unchecked) in
-        [(Some(90), false, 1, 0), (Some(30), true, 0, 0), (None, true, 1, 0), (None, false, 0, 1)]
-    {
-        let reason = "UnenforcedRestriction";
-        let object = json!({"involvedObject": {"uid": "ingress shop/shop"}});
-        let mut shop = shop().event(60, reason, "403").with(Kind::Event, reason, object);
-        if let Some(seconds) = changed {
-            let change = json!({"kind": "Ingress", "namespace": "shop", "name": "shop", "id": 1, "time": ago(seconds)});
+fn only_the_status_of_an_ingress_tells_of_a_refusal() {
+    let reason = "UnenforcedRestriction";
+    let refusal = Some("coracle.io/UnenforcedRestriction: closed: no users");
+    for (error, has_event, is_changed, is_refused) in [
+        (refusal, false, false, true),
+        (refusal, true, true, true),
+        (None, true, false, false),
+        (Some("example.com/Other: closed"), false, false, false),
+    ] {
+        let entries = json!([{"ip": "192.0.2.1", "ports": [{"port": 80, "error": error}]}]);
+        let mut shop =
+            shop().status(Kind::Ingress, "shop", json!({"loadBalancer": {"ingress": entries}}));
+        if has_event {
+            let object = json!({"involvedObject": {"uid": "ingress shop/shop"}});
+            shop = shop.event(60, reason, "403").with(Kind::Event, reason, object);
+        }
+        if is_changed {
+            let change = json!({"kind": "Ingress", "namespace": "shop", "name": "shop", "id": 1, "time": ago(30)});
             shop.0.evidence.changes.push(serde_json::from_value(change).unwrap());
         }
-        shop.0.evidence.has_all_changes = has_all_changes;
-        let found = shop.diagnosis();
-        assert_eq!(found.problems.len(), problems, "{changed:?}");
-        assert_eq!(found.unchecked.len(), unchecked, "{changed:?}");
-    }
-}
-
-#[test]
-fn a_refusal_ends_when_the_proxy_takes_it_back() {
-    let event = |kind: &str, version: &str| json!({"type": kind, "metadata": {"resourceVersion": version}, "involvedObject": {"uid": "ingress shop/shop"}});
-    for (seconds, version, problems) in [(30, "11", 0), (60, "11", 0), (60, "9", 1), (90, "9", 1)] {
-        let mut shop = shop()
-            .event(60, "UnenforcedRestriction", "403")
-            .with(Kind::Event, "UnenforcedRestriction", event("Warning", "10"))
-            .event(seconds, "Resolved", "")
-            .with(Kind::Event, "Resolved", event("Normal", version));
-        shop.0.evidence.has_all_changes = true;
-        assert_eq!(shop.diagnosis().problems.len(), problems, "{seconds} {version}");
-    }
-}
-
-#[test]
-fn a_missing_object_of_an_annotation_is_a_refusal() {
-    for (reason, problems) in [("UnenforcedRestriction", 1), ("InvalidCertificate", 0)] {
-        let object = json!({"involvedObject": {"uid": "ingress shop/shop"}});
-        let mut shop =
-            shop().event(60, reason, "Secret shop/ca is missing").with(Kind::Event, reason, object);
-        shop.0.evidence.has_all_changes = true;
-        assert_eq!(shop.diagnosis().problems.len(), problems, "{reason}");
+        assert_eq!(shop.problems().len(), usize::from(is_refused), "{error:?}");
+        mentions(&shop, "closed: no users", is_refused);
     }
 }

@@ -22,9 +22,10 @@ use super::observe::Observer;
 use super::table::Table;
 use super::visit::Origins;
 use super::writes::{self, Write};
+use crate::ingress::status::Statuses;
 use crate::model::Locality;
 use crate::notices::Reported;
-use crate::objects::{ensure, publication};
+use crate::objects::ensure;
 use crate::policy::Gate;
 use crate::reminders::Reminders;
 use crate::sources::Sources;
@@ -115,6 +116,7 @@ impl Controller {
     async fn follow(&mut self) {
         let (mut reported, mut builder) = (Reported::default(), Builder::default());
         let mut reminders = Reminders::default();
+        let mut statuses = Statuses::default();
         self.doors.forwarder.gate.known().await;
         let begun = std::time::Instant::now();
         loop {
@@ -137,19 +139,16 @@ impl Controller {
             self.table.send_replace(table);
             let is_open = self.doors.update((self.config.bridge_address, 0).into());
             self.doors.handover.serving.cancel();
-            let mended = reminders.update(&faults);
-            for ingress in &objects.ingresses {
-                if mended.contains(&ingress.metadata.uid) {
-                    self.notices.resolve(&**ingress);
-                }
-            }
+            statuses.begin_pass(&faults);
+            reminders.update(&faults);
             reported.update(&self.notices, faults);
             let mut watched = HashSet::from([api_service()]);
             watched.extend(report.fronts.iter().map(|front| front.service_key()));
-            let mut writes = self.publish(&objects, &report.fronts);
+            let mut writes = self.publish(&objects, &report.fronts, &mut statuses);
             writes.append(&mut report.writes);
             self.writes.send_replace(writes);
-            let is_done = is_open && is_complete && !self.inputs.is_behind();
+            let is_done =
+                is_open && is_complete && !self.inputs.is_behind() && !statuses.is_waiting();
             let (sources, took) = (objects.sources.clone(), started.elapsed());
             drop((objects, report));
             let next_pass = async {
@@ -187,8 +186,13 @@ impl Controller {
         }
     }
 
-    /// The writes that tell where this server is reached.
-    fn publish(&self, objects: &Objects, fronts: &[gateway::front::Front]) -> Vec<Write> {
+    /// The writes that tell where this server is reached, and which Ingresses it refuses.
+    fn publish(
+        &self,
+        objects: &Objects,
+        fronts: &[gateway::front::Front],
+        statuses: &mut Statuses,
+    ) -> Vec<Write> {
         let (Objects { ingresses, sources, gateways, .. }, config) = (objects, &*self.config);
         let servers = sources.endpoints(&api_service(), &Locality::default());
         let servers = Vec::from_iter(servers.iter().map(|one| one.address.ip()));
@@ -205,16 +209,23 @@ impl Controller {
             writes = publisher.writes(fronts);
         }
         let given = &config.status_addresses;
-        if given.is_empty() {
-            let status = |one: &Arc<_>| ingress::build::status(one, config.address, &servers);
-            writes.extend(ingresses.iter().filter_map(status));
-            return writes;
+        let now = std::time::Instant::now();
+        for one in ingresses {
+            let addresses = if given.is_empty() {
+                ingress::status::addresses(one, config.address, &servers)
+            } else {
+                given.clone()
+            };
+            writes.extend(statuses.write(one, &addresses, now));
         }
-        let outdated = ingresses.iter().filter(|one| one.status.published() != *given);
-        writes.extend(outdated.map(|one| Write::status(&**one, &(), publication(given))));
-        let mut ceded = self.inputs.foreign_ingresses();
-        ceded.retain(|one| one.status.published() == *given);
-        writes.extend(ceded.iter().map(|one| Write::status(&**one, &(), publication(&[]))));
+        // An Ingress that has left our classes loses its error, and the given addresses.
+        for one in self.inputs.foreign_ingresses() {
+            let mut addresses = one.status.published();
+            if addresses == *given {
+                addresses.clear();
+            }
+            writes.extend(statuses.write(&one, &addresses, now));
+        }
         writes
     }
 }

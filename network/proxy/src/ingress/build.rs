@@ -1,6 +1,5 @@
 //! The Ingresses' part of a pass.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use client::ObjectKey;
@@ -21,9 +20,8 @@ use super::views::{Ingress, Target, Tls};
 use crate::edge::budget::{Expressions, Texts};
 use crate::edge::build::Pass;
 use crate::edge::table::Ingresses;
-use crate::edge::writes::Write;
 use crate::notices::Fault;
-use crate::objects::{namespace, publication};
+use crate::objects::namespace;
 
 pub const CLASSES: &str = "/apis/networking.k8s.io/v1/ingressclasses";
 /// It remains a warning, because the name of the Secret may be mistyped.
@@ -94,15 +92,6 @@ pub fn build(pass: &mut Pass<'_>, expressions: &[Expressions]) -> (Ingresses, Ve
         Arc::new(ByName { certificates: by_host, automatic, default: keys.default.clone() });
     let tls = Arc::new(keys.server(certificates.clone(), None));
     (Ingresses { routes, certificates, tls }, faults)
-}
-
-/// Each server of a cluster adds its own address to a status, and removes those of `servers` that are gone.
-pub fn status(ingress: &Ingress, own: IpAddr, servers: &[IpAddr]) -> Option<Write> {
-    let published = ingress.status.published();
-    let mut all = published.clone();
-    all.extend((!published.contains(&own)).then_some(own));
-    all.retain(|ip| *ip == own || servers.contains(ip));
-    (all != published).then(|| Write::status(ingress, &(), publication(&all)))
 }
 
 /// The warnings that become events.

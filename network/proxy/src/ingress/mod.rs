@@ -40,6 +40,7 @@ pub mod serve;
 mod serve_test;
 mod settings;
 mod snippet;
+pub mod status;
 mod subrequest;
 mod tenants;
 mod throttle;

@@ -2,20 +2,15 @@
 
 use std::collections::HashMap;
 
-use apiserver::history::api::Change;
 use base::order::Order;
-use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::fields::{elements, full_name, name, namespace, text, uid};
 use crate::finding::Finding;
-use crate::guess::{is_about, parts};
 use crate::rules::{Context, STUCK_AFTER};
 use crate::spec::{has_address, pairs};
 use crate::{Kind, Rank, Reference};
 
-const REFUSALS: [&str; 4] =
-    ["InvalidCertificate", "InvalidAnnotation", "InvalidPath", "UnenforcedRestriction"];
 /// Begins the name of the Secret in kube-system in which the proxy keeps a host's certificate from ACME.
 const ACME_RECORD: &str = "coracle-acme.";
 
@@ -170,39 +165,19 @@ fn replaced_secret(context: &Context, ingress: &Value) -> Option<Finding> {
     (!is_certain || !is_ordered(ingress)).then(|| finding.undecided_if(true))
 }
 
-/// A missing certificate is left to [`without_secret`], which knows whether one is on its way.
-fn is_refusal(event: &Value) -> bool {
-    let reason = text(event, "/reason");
-    let lacks_certificate =
-        reason == "InvalidCertificate" && text(event, "/message").contains("is missing");
-    REFUSALS.contains(&reason) && !lacks_certificate
+fn balancers(ingress: &Value) -> &[Value] {
+    elements(&ingress["status"]["loadBalancer"]["ingress"])
 }
 
-/// A warning counts until the proxy takes it back. A restarted proxy cannot, so a later change in the history ends it too.
+/// The built-in proxy keeps the present fault in the status, as `coracle.io/REASON: MESSAGE`.
 fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
+    let mut ports = balancers(ingress).iter().flat_map(|it| elements(&it["ports"]));
+    let error = ports.find_map(|port| text(port, "/error").strip_prefix("coracle.io/"))?;
+    let (reason, message) = error.split_once(": ")?;
     let subject = Reference::to(Kind::Ingress, ingress);
-    let mut events = context.events(ingress).iter().copied();
-    let event = events.find(|it| is_refusal(it) && !context.is_resolved(it))?;
-    let message = text(event, "/message");
-    let warned: Timestamp = text(event, "/lastTimestamp").parse().ok()?;
     let mut secrets = certificates(ingress);
     secrets.extend(passwords(ingress));
-    let evidence = &context.state.evidence;
-    let mut changes = evidence.changes.iter().flat_map(parts);
-    let latest = changes
-        .find(|it| is_about(it, &subject) || secrets.iter().any(|secret| is_about(it, secret)));
-    let is_earlier = |change: &Change| {
-        change.time.parse::<Timestamp>().is_ok_and(|it| it.as_second() <= warned.as_second())
-    };
-    let is_current = latest.is_none_or(is_earlier);
-    let is_certain =
-        evidence.has_all_changes || latest.or(evidence.changes.last()).is_some_and(is_earlier);
-    is_current.then(|| {
-        context
-            .mistake(&subject, text(event, "/reason"), message)
-            .suspecting(secrets)
-            .undecided_if(!is_certain)
-    })
+    Some(context.mistake(&subject, reason, message).suspecting(secrets))
 }
 
 /// `ingresses` are in the order of their creation.
@@ -213,8 +188,10 @@ fn shadowed(context: &Context, ingresses: &[&Value], findings: &mut Vec<Finding>
         .all(Kind::IngressClass)
         .any(|it| text(it, "/spec/controller").starts_with("coracle."));
     for &ingress in ingresses.iter().filter(|it| has_address(it)) {
+        let addresses =
+            balancers(ingress).iter().map(|it| (text(it, "/ip"), text(it, "/hostname")));
         // An unknown controller may give each Ingress its own load balancer.
-        let balancer = (!has_built_in).then(|| ingress["status"]["loadBalancer"].to_string());
+        let balancer = (!has_built_in).then(|| addresses.collect::<Vec<_>>());
         for rule in elements(&ingress["spec"]["rules"]) {
             for path in elements(&rule["http"]["paths"]) {
                 let place = format!("{}{}", text(rule, "/host"), text(path, "/path"));
