@@ -18,6 +18,7 @@ pub mod registry;
 mod repository;
 mod restore;
 mod secret_settings;
+pub mod service_command;
 mod trust;
 mod upgrade;
 mod volumes;

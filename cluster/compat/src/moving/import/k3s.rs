@@ -15,10 +15,11 @@ use settings::moved::Moved;
 use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
 use settings::{Role, Values, key};
 use store::snapshot::Contents;
+use operate::service_command::ServiceCommand;
 
 use super::check::Former;
 use super::distribution::{Credentials, Distribution, Keys, Root, optional};
-use super::service::Service;
+use super::service::read_service;
 use super::stores::Place;
 use super::{Arguments, k3s_command, k3s_keys, k3s_unit};
 use crate::UNIT_DIRECTORIES;
@@ -125,7 +126,7 @@ fn leave_out(keys: &mut k3s::Keys, without: &[String]) {
 
 /// The service that k3s's script installs, under its usual name or that of `INSTALL_K3S_NAME`.
 /// It comes with the names of all that run k3s: a `k3s-backup` of the user is not among them.
-fn service(root: &Root) -> anyhow::Result<(Vec<String>, Service)> {
+fn service(root: &Root) -> anyhow::Result<(Vec<String>, ServiceCommand)> {
     let others = local::files::names(&root.at(UNIT_DIRECTORIES[0]))?;
     let scripts = local::files::names(&root.at("/etc/init.d"))?;
     let others = others
@@ -141,7 +142,7 @@ fn service(root: &Root) -> anyhow::Result<(Vec<String>, Service)> {
     let mut units = Vec::new();
     let mut first = None;
     for name in SERVICES.into_iter().chain(others.filter(|name| !SERVICES.contains(name))) {
-        let found = Service::read(root, name)?;
+        let found = read_service(root, name)?;
         let has_role = found.words.iter().any(|word| {
             word == "server"
                 || word == "agent"
@@ -156,7 +157,7 @@ fn service(root: &Root) -> anyhow::Result<(Vec<String>, Service)> {
     if let Some(first) = first {
         return Ok((units, first));
     }
-    Ok((SERVICES.map(str::to_owned).into(), Service::default()))
+    Ok((SERVICES.map(str::to_owned).into(), ServiceCommand::default()))
 }
 
 impl Distribution for K3s {

@@ -8,9 +8,9 @@ use std::path::Path;
 use std::str::Chars;
 
 use anyhow::{Context, bail, ensure};
+use operate::service_command::ServiceCommand;
 
 use super::distribution::Root;
-use super::service::Service;
 
 type Variables = BTreeMap<String, String>;
 
@@ -24,7 +24,7 @@ const WAY_OUT: &str = "give the line with its values filled in, as --k3s-command
 /// Returns the words after k3s's name, and its variables. No error quotes the line, which may have secrets.
 pub fn read(
     root: &Root,
-    service: &Service,
+    service: &ServiceCommand,
     given: Option<&str>,
 ) -> anyhow::Result<(Vec<String>, Variables)> {
     let mut variables = service.variables.clone();
@@ -43,7 +43,7 @@ pub fn read(
 
 fn of_service(
     root: &Root,
-    service: &Service,
+    service: &ServiceCommand,
     variables: &mut Variables,
 ) -> anyhow::Result<Vec<String>> {
     ensure!(!service.is_uncertain, "it has specifiers, escapes or variables of unknown value");
@@ -150,6 +150,7 @@ fn variable_name(letters: &mut Peekable<Chars<'_>>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::service::read_service;
     use super::*;
 
     /// The variable `A` and the words.
@@ -164,7 +165,7 @@ mod tests {
         std::fs::write(root.at("/lines"), "C='--a\n--b'")?;
         let unit = format!("Environment=A=1 \"B=--b 2\"\nExecStart={line}");
         std::fs::write(units.join("k3s.service"), unit)?;
-        let (words, variables) = read(&root, &Service::read(&root, "k3s")?, given)?;
+        let (words, variables) = read(&root, &read_service(&root, "k3s")?, given)?;
         Ok(format!("{}|{}", variables["A"], words.join("|")))
     }
 

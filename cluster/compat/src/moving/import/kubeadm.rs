@@ -16,7 +16,7 @@ use store::snapshot::Contents;
 
 use super::Arguments;
 use super::distribution::{Credentials, Distribution, Keys, Root, bundle, optional, public_keys};
-use super::service::Service;
+use super::service::read_service;
 use super::stores::Place;
 use crate::kubeadm::config::texts;
 use crate::moving::MANIFESTS;
@@ -119,7 +119,7 @@ impl Kubeadm {
         }
         // A drop-in may set further variables, or name another file.
         let (mut of_unit, variables) =
-            (Vec::new(), Service::read(&self.root, "kubelet")?.variables);
+            (Vec::new(), read_service(&self.root, "kubelet")?.variables);
         add_kubelet_arguments(&mut of_unit, "kubelet.service", variables);
         of_unit.retain(|(_, name, value)| {
             all.iter().all(|own| own.1 != *name || name == "node-labels" && own.2 != *value)

@@ -1,89 +1,29 @@
 //! The command line and the variables of a former service, under systemd or OpenRC.
 
-use std::collections::BTreeMap;
-
-use base::order::CollectOrdered;
+use operate::service_command::{ServiceCommand, unit_text, words};
 use settings::flags::assignments;
 
 use super::distribution::{Root, optional};
 use super::openrc;
 use crate::UNIT_DIRECTORIES;
 
-#[derive(Default)]
-pub struct Service {
-    /// Empty if there is no such service.
-    pub words: Vec<String>,
-    pub variables: BTreeMap<String, String>,
-    /// The keys and values of the unit and its drop-ins that are in force.
-    pub directives: Vec<(String, String)>,
-    /// True if the service's manager may make other words or variables of it.
-    pub is_uncertain: bool,
+pub fn read_service(root: &Root, name: &str) -> anyhow::Result<ServiceCommand> {
+    let text = unit_text(&UNIT_DIRECTORIES.map(|directory| root.at(directory)), name)?;
+    if text.is_empty() {
+        return of_openrc(root, name);
+    }
+    ServiceCommand::of_unit(&text, &|file| optional(&root.at(file)))
 }
 
-impl Service {
-    pub fn read(root: &Root, name: &str) -> anyhow::Result<Self> {
-        // The unit has the empty name, and so comes before its drop-ins.
-        let mut files = BTreeMap::new();
-        for directory in UNIT_DIRECTORIES {
-            let unit = root.at(format!("{directory}/{name}.service"));
-            let folder = base::file::with_ending(&unit, "d");
-            for name in
-                local::files::names(&folder)?.into_iter().filter(|name| name.ends_with(".conf"))
-            {
-                files.entry(name).or_insert_with_key(|name| folder.join(name));
-            }
-            if unit.exists() {
-                files.entry(String::new()).or_insert(unit);
-            }
-        }
-        let texts = files.values().map(|file| Ok(base::textfile::read(file)? + "\n"));
-        match texts.collect::<anyhow::Result<String>>()? {
-            text if text.is_empty() => Self::of_openrc(root, name),
-            text => Self::of_unit(root, &text.replace("%N", name)),
-        }
-    }
-
-    fn of_unit(root: &Root, text: &str) -> anyhow::Result<Self> {
-        let directives = directives(text);
-        let values = |key: &'static str| {
-            directives.iter().filter(move |(name, _)| name == key).map(|(_, value)| value.as_str())
-        };
-        let pairs = values("Environment").flat_map(|line| words(&line.replace("%%", "%")));
-        let mut variables = pairs
-            .filter_map(|pair| {
-                pair.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
-            })
-            .collect_map();
-        for file in values("EnvironmentFile") {
-            let text = optional(&root.at(file.trim_start_matches('-')))?;
-            variables.extend(assignments(&text.unwrap_or_default()));
-        }
-        let command = values("ExecStart").next_back().unwrap_or_default();
-        let mut is_uncertain = values("Environment").chain([command]).any(has_specifier_or_escape)
-            || values("EnvironmentFile").any(|file| file.contains(['%', '*', '?']))
-            || variables.values().any(|value| has_open_quote(value));
-        let mut all = Vec::new();
-        for word in words(&command.trim_start_matches(['-', '+', '!']).replace("%%", "%")) {
-            match expand(&word, &variables) {
-                Some(expanded) => all.extend(expanded),
-                None => {
-                    is_uncertain = true;
-                    all.push(word);
-                }
-            }
-        }
-        Ok(Self { words: all, variables, directives, is_uncertain })
-    }
-
     /// Certain only in the form that k3s's install script writes, since OpenRC's files are shell scripts.
-    fn of_openrc(root: &Root, name: &str) -> anyhow::Result<Self> {
+    fn of_openrc(root: &Root, name: &str) -> anyhow::Result<ServiceCommand> {
         let read = |path: &str| optional(&root.at(path)).map(Option::unwrap_or_default);
         let env_file = format!("/etc/rancher/k3s/{name}.env");
         let env_text = read(&env_file)?;
         let of_installer = assignments(&env_text);
         let script = read(&format!("/etc/init.d/{name}"))?;
         if script.is_empty() {
-            return Ok(Self { variables: of_installer, ..Self::default() });
+            return Ok(ServiceCommand { variables: of_installer, ..ServiceCommand::default() });
         }
         let settings = read(&format!("/etc/conf.d/{name}"))?;
         let mut variables = openrc::exported(&settings);
@@ -104,77 +44,8 @@ impl Service {
             || variables.values().chain([&line]).any(|text| text.contains(['$', '`']));
         variables.extend(of_installer);
         let words = words(&line.replace("\\\n", " "));
-        Ok(Self { words, variables, directives: Vec::new(), is_uncertain })
+        Ok(ServiceCommand { words, variables, directives: Vec::new(), is_uncertain })
     }
-}
-
-/// An empty value drops the earlier ones of its key. Comments may stand amid a continued line.
-fn directives(text: &str) -> Vec<(String, String)> {
-    let lines: Vec<&str> =
-        text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).collect();
-    let text = (lines.join("\n") + "\n").replace("\\\n", " ");
-    let mut all: Vec<(String, String)> = Vec::new();
-    for (key, value) in text.lines().filter_map(|line| line.split_once('=')) {
-        if value.trim().is_empty() {
-            all.retain(|(name, _)| name != key.trim());
-        } else {
-            all.push((key.trim().to_owned(), value.trim().to_owned()));
-        }
-    }
-    all
-}
-
-/// True for the first line of a value that has several. The others are not read.
-fn has_open_quote(value: &str) -> bool {
-    ['"', '\'']
-        .into_iter()
-        .any(|quote| value.strip_prefix(quote).is_some_and(|rest| !rest.contains(quote)))
-}
-
-fn has_specifier_or_escape(line: &str) -> bool {
-    line.replace("%%", "").as_bytes().windows(2).any(|pair| match pair {
-        [b'%', next] => next.is_ascii_alphabetic(),
-        [b'\\', next] => next.is_ascii_alphanumeric() || *next == b'$',
-        _ => false,
-    })
-}
-
-/// Fills in variables as systemd does. `None` if one in braces is unknown.
-fn expand(word: &str, variables: &BTreeMap<String, String>) -> Option<Vec<String>> {
-    if let Some(name) = word.strip_prefix('$').filter(|name| !name.starts_with(['{', '$'])) {
-        return Some(words(variables.get(name).map_or("", String::as_str)));
-    }
-    let mut expanded = String::new();
-    let mut rest = word;
-    while let Some((before, after)) = rest.split_once('$') {
-        expanded.push_str(before);
-        if let Some(braced) = after.strip_prefix('{') {
-            let (name, after) = braced.split_once('}')?;
-            expanded.push_str(variables.get(name)?);
-            rest = after;
-        } else {
-            expanded.push('$');
-            rest = after.strip_prefix('$').unwrap_or(after);
-        }
-    }
-    Some(vec![expanded + rest])
-}
-
-/// A command line with systemd's quotes.
-fn words(line: &str) -> Vec<String> {
-    let (mut all, mut word, mut quote, mut letters) =
-        (Vec::new(), None::<String>, None, line.chars());
-    while let Some(letter) = letters.next() {
-        match (letter, quote) {
-            ('\\', _) => word.get_or_insert_default().extend(letters.next()),
-            ('"' | '\'', None) => (quote, word) = (Some(letter), word.or(Some(String::new()))),
-            _ if Some(letter) == quote => quote = None,
-            (_, None) if letter.is_whitespace() => all.extend(word.take()),
-            _ => word.get_or_insert_default().push(letter),
-        }
-    }
-    all.into_iter().chain(word).collect()
-}
 
 #[cfg(test)]
 mod tests {
@@ -184,14 +55,14 @@ mod tests {
         Ok(service(files)?.words)
     }
 
-    fn service(files: &[(&str, &str)]) -> anyhow::Result<Service> {
+    fn service(files: &[(&str, &str)]) -> anyhow::Result<ServiceCommand> {
         let directory = tempfile::tempdir()?;
         let root = Root(directory.path().to_owned());
         for (name, text) in files {
             std::fs::create_dir_all(base::file::parent(&root.at(name)))?;
             std::fs::write(root.at(name), text)?;
         }
-        Service::read(&root, "k3s")
+        read_service(&root, "k3s")
     }
 
     #[test]
@@ -241,13 +112,5 @@ mod tests {
             assert!(other.is_uncertain && !other.words.is_empty(), "{script}");
         }
         Ok(())
-    }
-
-    #[test]
-    fn a_units_quotes_are_removed() {
-        assert_eq!(
-            words(r#"/bin/k3s  server '--a' "b c" '--d=\'e\'' ''"#),
-            ["/bin/k3s", "server", "--a", "b c", "--d='e'", ""]
-        );
     }
 }
