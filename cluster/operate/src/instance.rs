@@ -98,6 +98,10 @@ impl Instance {
         files::write(file, files::PRIVATE, &serde_json::to_vec(self)?)
     }
 
+    pub fn has_unit(&self) -> bool {
+        matches!(self.launcher, Launcher::Systemd(_))
+    }
+
     /// The installed service that has started it.
     pub fn service(&self) -> Option<Service> {
         let Launcher::Systemd(unit) = &self.launcher else { return None };

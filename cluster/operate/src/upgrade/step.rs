@@ -81,8 +81,8 @@ impl Step {
                 drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
             }
             Self::Switch | Self::ResumeServer => {
-                let instance = instance(path)?;
-                switch(&instance, binary)?;
+                let mut instance = instance(path)?;
+                switch(&mut instance, binary)?;
                 // The host is upgraded, and its old unit works.
                 if let Err(error) = renew_unit(&instance, binary) {
                     println!("note: the service's unit is not renewed: {error:#}");
@@ -98,11 +98,7 @@ impl Step {
             Self::DropStore => rollback::drop_store(path),
             Self::CheckReplaced => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.check()),
             Self::PutBackStore => rollback::pending_undo(path)?.map_or(Ok(()), |it| it.perform()),
-            Self::Revert => {
-                let mut instance = instance(path)?;
-                newer_flags::remove(&mut instance.arguments, path)?;
-                revert(&instance)
-            }
+            Self::Revert => revert(&mut instance(path)?),
         }
     }
 }
@@ -134,7 +130,7 @@ fn save(path: &Path) -> anyhow::Result<()> {
     instance(path).map(drop)
 }
 
-fn switch(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
+fn switch(instance: &mut Instance, binary: &Path) -> anyhow::Result<()> {
     // Before the stop: it may fail, and would lengthen the gap.
     files::copy(binary, &instance.binary, EXECUTABLE)?;
     instance.stop()?;
@@ -181,7 +177,7 @@ fn note_outdated_unit(path: &Path) {
     }
 }
 
-fn revert(instance: &Instance) -> anyhow::Result<()> {
+fn revert(instance: &mut Instance) -> anyhow::Result<()> {
     restore_unit(instance)?;
     if let Some(service) = instance.service() {
         PlainUnit::plan(&instance.data_dir)?.iter().try_for_each(PlainUnit::write)?;
@@ -189,6 +185,10 @@ fn revert(instance: &Instance) -> anyhow::Result<()> {
         service.unit.manager.call(&["daemon-reload"])?;
     }
     files::copy(&Saved::of(&instance.data_dir).binary, &instance.binary, EXECUTABLE)?;
+    // A unit has its own command, so a fault in these arguments must not keep it down.
+    if !instance.has_unit() {
+        newer_flags::remove(&mut instance.arguments, &instance.data_dir)?;
+    }
     instance.stop()?;
     data_dir::start_any_release(&instance.data_dir, || instance.start())
 }
