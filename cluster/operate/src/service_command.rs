@@ -19,7 +19,10 @@ pub struct ServiceCommand {
 
 impl ServiceCommand {
     /// `read` returns the text of a file of variables, or `None` if it is missing.
-    pub fn of_unit(text: &str, read: &dyn Fn(&str) -> anyhow::Result<Option<String>>) -> anyhow::Result<Self> {
+    pub fn of_unit(
+        text: &str,
+        read: &dyn Fn(&str) -> anyhow::Result<Option<String>>,
+    ) -> anyhow::Result<Self> {
         let directives = directives(text);
         let values = |key: &'static str| {
             directives.iter().filter(move |(name, _)| name == key).map(|(_, value)| value.as_str())
@@ -54,21 +57,20 @@ impl ServiceCommand {
 
 /// The text of `NAME.service` and its drop-ins. A file hides those of the same name in later directories.
 pub fn unit_text(directories: &[PathBuf], name: &str) -> anyhow::Result<String> {
-        // The unit has the empty name, and so comes before its drop-ins.
-        let mut files = BTreeMap::new();
-        for directory in directories {
-            let unit = directory.join(format!("{name}.service"));
-            let folder = base::file::with_ending(&unit, "d");
-            for name in
-                local::files::names(&folder)?.into_iter().filter(|name| name.ends_with(".conf"))
-            {
-                files.entry(name).or_insert_with_key(|name| folder.join(name));
-            }
-            if unit.exists() {
-                files.entry(String::new()).or_insert(unit);
-            }
+    // The unit has the empty name, and so comes before its drop-ins.
+    let mut files = BTreeMap::new();
+    for directory in directories {
+        let unit = directory.join(format!("{name}.service"));
+        let folder = base::file::with_ending(&unit, "d");
+        for name in local::files::names(&folder)?.into_iter().filter(|name| name.ends_with(".conf"))
+        {
+            files.entry(name).or_insert_with_key(|name| folder.join(name));
         }
-        let texts = files.values().map(|file| Ok(base::textfile::read(file)? + "\n"));
+        if unit.exists() {
+            files.entry(String::new()).or_insert(unit);
+        }
+    }
+    let texts = files.values().map(|file| Ok(base::textfile::read(file)? + "\n"));
     Ok(texts.collect::<anyhow::Result<String>>()?.replace("%N", name))
 }
 

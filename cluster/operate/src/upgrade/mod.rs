@@ -13,6 +13,7 @@ mod plain_unit;
 mod plan;
 mod report;
 mod rollback;
+mod service_settings;
 mod step;
 mod target;
 mod way_back;

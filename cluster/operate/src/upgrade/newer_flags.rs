@@ -6,20 +6,24 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use local::command_line::CommandLine;
+use local::command_line::{CommandLine, flag_name};
 use local::process;
-use local::service::unit::Service;
+use local::systemd::Unit;
 use settings::cluster_file::API_VERSION;
 use settings::{Record, key};
 
 use super::report::Saved;
 use super::rollback::next_settings;
+use super::service_settings;
 
 /// Only these words of a released binary tell an unknown flag from a refused value, which must not be dropped.
-const UNKNOWN_FLAG: &str = "unexpected argument";
+pub const UNKNOWN_FLAG: &str = "unexpected argument";
 
 /// Fails if the user has given process `pid` such a setting. Returns the flags that a rollback leaves out.
 pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    if Unit::of_process(pid).is_some() {
+        service_settings::check(data_dir)?;
+    }
     let command = crate::instance::record(data_dir)?.command_line(data_dir);
     let refused = refused_flags(&command, data_dir)?;
     if refused.is_empty() {
@@ -34,7 +38,7 @@ pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
         let text = file.is_file().then(|| base::textfile::read(file).ok()).flatten();
         text.is_none_or(|text| text.contains(API_VERSION))
     });
-    let is_chosen = |flag: &&str| has_own_file || typed.iter().any(|word| name(word) == *flag);
+    let is_chosen = |flag: &&str| has_own_file || typed.iter().any(|word| flag_name(word) == *flag);
     let chosen: Vec<&str> = refused.iter().map(String::as_str).filter(is_chosen).collect();
     ensure!(
         chosen.is_empty(),
@@ -44,30 +48,18 @@ pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
     Ok(refused)
 }
 
-/// As [`check`], for a host that is down. It may be unable to restart, so only a flag in its unit is refused.
+/// As [`check`], for a host that is down. It may be unable to restart, so only its service's files count.
 pub fn check_stopped(data_dir: &Path) -> anyhow::Result<Vec<String>> {
+    service_settings::check(data_dir)?;
     // A damaged record must not bar the way back, whose start does not need it.
     let Ok(record) = next_settings(data_dir) else { return Ok(Vec::new()) };
-    let refused = refused_flags(&record.command_line(data_dir), data_dir)?;
-    if let Some(service) = Service::of_directory(data_dir).filter(Service::is_ours) {
-        let file = service.unit_file();
-        let unit = base::textfile::read(&file)?;
-        let commands = unit.lines().filter(|line| line.starts_with("ExecStart="));
-        for flag in commands.flat_map(|line| line.split([' ', '"'])).map(name) {
-            ensure!(
-                !refused.iter().any(|unknown| unknown == flag),
-                "the previous release does not know {flag}; remove it from {}, and repeat the rollback",
-                file.display()
-            );
-        }
-    }
-    Ok(refused)
+    refused_flags(&record.command_line(data_dir), data_dir)
 }
 
 /// Removes the flags that the previous binary refuses. `command` is a role with one word for each flag.
 pub fn remove(command: &mut CommandLine, data_dir: &Path) -> anyhow::Result<()> {
     let refused = refused_flags(command, data_dir)?;
-    command.0.retain(|word| !refused.iter().any(|flag| flag == name(word)));
+    command.0.retain(|word| !refused.iter().any(|flag| flag == flag_name(word)));
     Ok(())
 }
 
@@ -88,13 +80,9 @@ fn refused_flags(command: &CommandLine, data_dir: &Path) -> anyhow::Result<Vec<S
     }
     for word in words {
         if !takes(std::slice::from_ref(word))? {
-            refused.push(name(word).to_owned());
+            refused.push(flag_name(word).to_owned());
         }
     }
     refused.dedup();
     Ok(refused)
-}
-
-fn name(word: &str) -> &str {
-    word.split_once('=').map_or(word, |(name, _)| name)
 }

@@ -7,6 +7,7 @@ use anyhow::{Context, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::Pair;
+use operate::service_command::ServiceCommand;
 use settings::cluster_file::Flags;
 use settings::cluster_file::k3s::places::{self, Fate, Occasion, Site};
 use settings::cluster_file::k3s::{self, CONFIG, DATA_DIR};
@@ -15,7 +16,6 @@ use settings::moved::Moved;
 use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
 use settings::{Role, Values, key};
 use store::snapshot::Contents;
-use operate::service_command::ServiceCommand;
 
 use super::check::Former;
 use super::distribution::{Credentials, Distribution, Keys, Root, optional};

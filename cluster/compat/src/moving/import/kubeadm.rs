@@ -118,8 +118,7 @@ impl Kubeadm {
             add_kubelet_arguments(&mut all, file, assignments(&text));
         }
         // A drop-in may set further variables, or name another file.
-        let (mut of_unit, variables) =
-            (Vec::new(), read_service(&self.root, "kubelet")?.variables);
+        let (mut of_unit, variables) = (Vec::new(), read_service(&self.root, "kubelet")?.variables);
         add_kubelet_arguments(&mut of_unit, "kubelet.service", variables);
         of_unit.retain(|(_, name, value)| {
             all.iter().all(|own| own.1 != *name || name == "node-labels" && own.2 != *value)

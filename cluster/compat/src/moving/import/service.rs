@@ -15,37 +15,37 @@ pub fn read_service(root: &Root, name: &str) -> anyhow::Result<ServiceCommand> {
     ServiceCommand::of_unit(&text, &|file| optional(&root.at(file)))
 }
 
-    /// Certain only in the form that k3s's install script writes, since OpenRC's files are shell scripts.
-    fn of_openrc(root: &Root, name: &str) -> anyhow::Result<ServiceCommand> {
-        let read = |path: &str| optional(&root.at(path)).map(Option::unwrap_or_default);
-        let env_file = format!("/etc/rancher/k3s/{name}.env");
-        let env_text = read(&env_file)?;
-        let of_installer = assignments(&env_text);
-        let script = read(&format!("/etc/init.d/{name}"))?;
-        if script.is_empty() {
-            return Ok(ServiceCommand { variables: of_installer, ..ServiceCommand::default() });
-        }
-        let settings = read(&format!("/etc/conf.d/{name}"))?;
-        let mut variables = openrc::exported(&settings);
-        variables.extend(openrc::exported(&script));
-        if script.contains("/etc/environment") {
-            variables.extend(assignments(&read("/etc/environment")?));
-        }
-        let program = assignments(&script).remove("command").unwrap_or_else(|| "k3s".to_owned());
-        let quoted = script.split_once("command_args=\"").map(|(_, rest)| rest);
-        let arguments = quoted.and_then(|rest| rest.split_once(">>")).map(|(before, _)| before);
-        let line = format!("{program} {}", arguments.unwrap_or_default());
-        let is_uncertain = arguments.is_none()
-            || quoted.is_some_and(openrc::has_late_arguments)
-            || openrc::computes(&env_text)
-            || openrc::includes_other(&script, &["/etc/environment", env_file.as_str()])
-            || openrc::includes_other(&format!("{settings}\n{env_text}"), &[])
-            || script.matches("command_args=").count() > 1
-            || variables.values().chain([&line]).any(|text| text.contains(['$', '`']));
-        variables.extend(of_installer);
-        let words = words(&line.replace("\\\n", " "));
-        Ok(ServiceCommand { words, variables, directives: Vec::new(), is_uncertain })
+/// Certain only in the form that k3s's install script writes, since OpenRC's files are shell scripts.
+fn of_openrc(root: &Root, name: &str) -> anyhow::Result<ServiceCommand> {
+    let read = |path: &str| optional(&root.at(path)).map(Option::unwrap_or_default);
+    let env_file = format!("/etc/rancher/k3s/{name}.env");
+    let env_text = read(&env_file)?;
+    let of_installer = assignments(&env_text);
+    let script = read(&format!("/etc/init.d/{name}"))?;
+    if script.is_empty() {
+        return Ok(ServiceCommand { variables: of_installer, ..ServiceCommand::default() });
     }
+    let settings = read(&format!("/etc/conf.d/{name}"))?;
+    let mut variables = openrc::exported(&settings);
+    variables.extend(openrc::exported(&script));
+    if script.contains("/etc/environment") {
+        variables.extend(assignments(&read("/etc/environment")?));
+    }
+    let program = assignments(&script).remove("command").unwrap_or_else(|| "k3s".to_owned());
+    let quoted = script.split_once("command_args=\"").map(|(_, rest)| rest);
+    let arguments = quoted.and_then(|rest| rest.split_once(">>")).map(|(before, _)| before);
+    let line = format!("{program} {}", arguments.unwrap_or_default());
+    let is_uncertain = arguments.is_none()
+        || quoted.is_some_and(openrc::has_late_arguments)
+        || openrc::computes(&env_text)
+        || openrc::includes_other(&script, &["/etc/environment", env_file.as_str()])
+        || openrc::includes_other(&format!("{settings}\n{env_text}"), &[])
+        || script.matches("command_args=").count() > 1
+        || variables.values().chain([&line]).any(|text| text.contains(['$', '`']));
+    variables.extend(of_installer);
+    let words = words(&line.replace("\\\n", " "));
+    Ok(ServiceCommand { words, variables, directives: Vec::new(), is_uncertain })
+}
 
 #[cfg(test)]
 mod tests {
