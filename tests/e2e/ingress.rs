@@ -1,9 +1,45 @@
 //! The objects that the Ingress and the load balancer of `coracle up` read beside their own.
 
 use serde_json::json;
-use tests::Up;
+use tests::{Cluster, Up, coracle, run, until};
 
 use crate::services::{answered_by, curl_finds, event, kubectl, pod};
+
+const LOGIN: &str = "--annotation=nginx.ingress.kubernetes.io/auth-type=basic \
+    --annotation=nginx.ingress.kubernetes.io/auth-secret=users";
+const USER: &str = "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=";
+
+fn status_says(cluster: &Cluster, words: &str) {
+    until(words, || {
+        let shown = run(coracle().args(["status", "--data-dir"]).arg(&cluster.data_dir), "").stdout;
+        if shown.contains(words) { Ok(()) } else { Err(shown) }
+    });
+}
+
+#[test]
+fn status_shows_a_refusal_for_as_long_as_it_lasts() {
+    let mut cluster = Up::containers().on_all_addresses().arg("--ingress").start();
+    pod(&cluster, "a");
+    kubectl(&cluster, "expose pod a --port=8080");
+    kubectl(&cluster, "create secret generic users --from-literal=wrong=1");
+    kubectl(&cluster, &format!("create ingress a --rule=a.test/*=a:8080 {LOGIN}"));
+    status_says(&cluster, "has no key auth");
+    kubectl(&cluster, r#"patch secret users -p {"stringData":{"wrong":"2"}}"#);
+    status_says(&cluster, "has no key auth");
+
+    let refused = cluster.kubectl(&["get", "ingress/a", "-o", "json"]).json();
+    let mend = json!({"stringData": {"auth": USER}});
+    kubectl(&cluster, &format!("patch secret users -p {mend}"));
+    status_says(&cluster, "No problems");
+
+    // The next proxy finds the status of one that has missed the end of the fault.
+    let outdated = json!({"status": refused["status"]}).to_string();
+    cluster.kubectl(&["patch", "ingress/a", "--subresource=status", "--type=merge", "-p", outdated.as_str()]).ok();
+    cluster.kill();
+    cluster.restart();
+    status_says(&cluster, "No problems");
+    cluster.stop();
+}
 
 #[test]
 fn secrets_classes_and_aliases_are_followed_and_an_address_is_shared() {
@@ -22,9 +58,7 @@ fn secrets_classes_and_aliases_are_followed_and_an_address_is_shared() {
     answered_by("198.51.100.240:82", &["b"]);
 
     kubectl(&cluster, "create service externalname to --external-name=a.default.svc.cluster.local");
-    let login = "--annotation=nginx.ingress.kubernetes.io/auth-type=basic \
-        --annotation=nginx.ingress.kubernetes.io/auth-secret=users";
-    kubectl(&cluster, &format!("create ingress a --class=other --rule=a.test/*=to:81 {login}"));
+    kubectl(&cluster, &format!("create ingress a --class=other --rule=a.test/*=to:81 {LOGIN}"));
     event(&cluster, "there is no IngressClass \"other\"");
     let class = json!({
         "apiVersion": "networking.k8s.io/v1",
@@ -36,8 +70,7 @@ fn secrets_classes_and_aliases_are_followed_and_an_address_is_shared() {
     event(&cluster, "Secret \"users\" is missing");
 
     let ann = "-u ann:secret -H Host:a.test 127.0.0.1";
-    let users = "--from-literal=auth=ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=";
-    kubectl(&cluster, &format!("create secret generic users {users}"));
+    kubectl(&cluster, &format!("create secret generic users --from-literal=auth={USER}"));
     curl_finds("hello from a", ann);
     curl_finds("HTTP/1.1 401", "-H Host:a.test 127.0.0.1");
     kubectl(&cluster, "delete secret users");
