@@ -34,7 +34,16 @@ fn status_shows_a_refusal_for_as_long_as_it_lasts() {
 
     // The next proxy finds the status of one that has missed the end of the fault.
     let outdated = json!({"status": refused["status"]}).to_string();
-    cluster.kubectl(&["patch", "ingress/a", "--subresource=status", "--type=merge", "-p", outdated.as_str()]).ok();
+    cluster
+        .kubectl(&[
+            "patch",
+            "ingress/a",
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            outdated.as_str(),
+        ])
+        .ok();
     cluster.kill();
     cluster.restart();
     status_says(&cluster, "No problems");
