@@ -381,7 +381,7 @@ impl Pods {
             return self.shared.mirrors.send_modify(|all| _ = all.insert(pod.key(), pod));
         }
         match self.registry.get(pod.uid()) {
-            Some(handle) => handle.update(pod),
+            Some(handle) => handle.update_from_watch(pod),
             None => self.start(pod, false),
         }
     }
@@ -427,7 +427,10 @@ impl Pods {
             Err(Ok(panic)) => std::panic::resume_unwind(panic),
             Err(Err(_)) => return, // The process is ending.
         };
-        self.registry.lock().remove(&uid);
+        let ended = self.registry.lock().remove(&uid);
+        if let Some(pod) = ended.and_then(|handle| handle.take_successor()) {
+            self.start(pod, false);
+        }
         self.registry.lock().release_spare();
         self.sync_static();
     }

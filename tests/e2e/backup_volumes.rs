@@ -26,6 +26,20 @@ fn start_pod(cluster: &Cluster, name: &str, selector: Value) -> String {
     cluster.field(&["pvc", name], "{.spec.volumeName}")
 }
 
+/// Prints the state of the pod `db` and of its storage if the test fails.
+struct StateOnFailure<'a>(&'a Cluster);
+
+impl Drop for StateOnFailure<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            for line in ["exec db -- ls /d", "get pods,pvc,pv -oyaml", "get events"] {
+                let answer = kubectl(self.0, line);
+                eprintln!("kubectl {line}\n{}{}", answer.stdout, answer.stderr);
+            }
+        }
+    }
+}
+
 #[test]
 fn another_nodes_volume_is_saved_and_comes_back_unless_it_has_files() {
     let shell = Shell::new().with_data_dir("data");
@@ -269,6 +283,7 @@ fn the_files_of_a_running_pod_are_exchanged_and_come_back_without_a_bin() {
     let cluster =
         Up::containers().arg("--volume-bin-max-age=0").start_in(&shell.home().join("data"));
     let run = |line: &str| kubectl(&cluster, line).ok();
+    let _state = StateOnFailure(&cluster);
     let has_file = |name: &str| shows(name, || kubectl(&cluster, "exec db -- ls /d").stdout);
     let undo = |report: String| {
         let mut quoted = report.rsplit('`');
@@ -301,6 +316,19 @@ fn the_files_of_a_running_pod_are_exchanged_and_come_back_without_a_bin() {
     undo(report);
     has_file("since");
     parks_the_unused();
+}
+
+#[test]
+fn a_pod_that_comes_back_while_its_former_container_stops_runs_again() {
+    let shell = Shell::new().with_data_dir("data");
+    let cluster = start(&shell);
+    let _state = StateOnFailure(&cluster);
+    kubectl(&cluster, "run db --image coracle/hello:1 -- sleep 7200 --ignore-term").ok();
+    running(&cluster, "db");
+    shell.ok("coracle backup file");
+    kubectl(&cluster, "delete pod db --force").ok();
+    shell.ok("coracle restore file --object pod/db --yes --no-wait");
+    running(&cluster, "db");
 }
 
 #[test]

@@ -23,6 +23,8 @@ pub struct Handle {
 struct Slot {
     form: Form,
     gone: bool,
+    /// The pod that has come back with the same uid since this one has gone.
+    successor: Option<Arc<Pod>>,
     discards_containers: bool,
     allocated: Option<Arc<Pod>>,
     references_changed: bool,
@@ -81,6 +83,7 @@ impl Handle {
         let slot = Slot {
             form: Form::Parsed(pod),
             gone,
+            successor: None,
             discards_containers: false,
             allocated: None,
             references_changed: false,
@@ -128,8 +131,26 @@ impl Handle {
         }
     }
 
+    /// Stores a pod from the watch. An undo or a restore brings a deleted pod back with its uid. That one has to wait
+    /// until the worker has removed the former containers and files, which go by the uid too.
+    pub(crate) fn update_from_watch(&self, pod: Arc<Pod>) {
+        if self.is_gone() {
+            self.slot().successor = Some(pod);
+        } else {
+            self.update(pod);
+        }
+    }
+
+    /// The pod that needs a worker once this handle's has ended.
+    pub(crate) fn take_successor(&self) -> Option<Arc<Pod>> {
+        self.slot().successor.take()
+    }
+
     pub fn mark_gone(&self) {
-        self.slot().gone = true;
+        let mut slot = self.slot();
+        slot.gone = true;
+        slot.successor = None;
+        drop(slot);
         self.wake();
         self.updated.notify_waiters();
     }
@@ -290,6 +311,27 @@ mod tests {
             "status": {"phase": "Running", "startTime": "2026-01-01T00:00:00Z"},
         });
         Arc::new(serde_json::from_value(object).expect("a pod"))
+    }
+
+    #[test]
+    fn a_pod_that_returns_with_its_uid_is_kept_for_the_next_worker() {
+        // The watch brings versions, and `None` stands for a deletion.
+        for (events, own, successor) in [
+            (vec![Some(2)], 2, None),
+            (vec![None], 1, None),
+            (vec![None, Some(3), Some(4)], 1, Some(4)),
+            (vec![None, Some(3), None], 1, None),
+        ] {
+            let handle = Handle::new(pod(1, "1"), false);
+            for event in &events {
+                match event {
+                    Some(version) => handle.update_from_watch(pod(*version, "1")),
+                    None => handle.mark_gone(),
+                }
+            }
+            let next = handle.take_successor().map(|pod| pod.resource_version());
+            assert_eq!((handle.pod().resource_version(), next), (own, successor), "{events:?}");
+        }
     }
 
     #[test]

@@ -247,7 +247,8 @@ impl Worker {
         self.status.send_events(&self.scope, &pod, &plan);
         let reports = self.scope.shared.provider.profile().reports_steps || self.waits(&plan);
         let reports = reports && !self.replaces_at_once(&pod, &actual, &plan).await;
-        let published = gone
+        // The pod may have gone during this round, and a successor with its uid must not get its status.
+        let published = self.scope.handle.is_gone()
             || reports && {
                 let mut want = self.report(&pod, &actual, &plan, probe_results, start_time);
                 if plan.failure.as_ref().is_some_and(|failure| failure.reason == eviction::REASON) {
@@ -487,11 +488,14 @@ impl Worker {
     /// Deletes the pod in the API. The watch then reports that it is gone.
     async fn delete(&mut self, pod: &Pod) -> Next {
         let path = format!("/api/v1/namespaces/{}/pods/{}", pod.namespace(), pod.name());
+        self.provider.remove_volumes(&self.scope, pod).await;
+        // The uid alone would also match a pod that an undo has brought back. After a conflict, the watch brings
+        // the newer version or the deletion.
+        let version = self.scope.handle.pod().resource_version().to_string();
         let options = serde_json::json!({
             "apiVersion": "v1", "kind": "DeleteOptions",
-            "gracePeriodSeconds": 0, "preconditions": {"uid": pod.uid()},
+            "gracePeriodSeconds": 0, "preconditions": {"uid": pod.uid(), "resourceVersion": version},
         });
-        self.provider.remove_volumes(&self.scope, pod).await;
         match rest::delete(&self.scope.shared.client, &path, &options).await {
             Ok(()) => {}
             Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}

@@ -185,6 +185,10 @@ async fn write_all(
             tokio::time::sleep(RETRY).await;
         }
         let next = backlog.take(|newest| {
+            // The write could reach a pod that an undo has brought back with the same uid.
+            if handle.is_gone() {
+                return None;
+            }
             let pod = handle.pod();
             let newest = publish::rebase(&pod.status, Arc::unwrap_or_clone(newest))?;
             (result.is_err() || publish::differs(&want, &newest)).then(|| Arc::new(newest))
