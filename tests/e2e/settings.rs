@@ -275,16 +275,71 @@ fn a_unit_turns_a_switch_off_only_where_a_file_may_turn_it_on() {
     assert!(shell.ok(&format!("{install} --config coracle.yaml")).contains("--ingress=false"));
 }
 
-#[test]
-fn a_flag_that_the_previous_release_lacks_stops_a_rollback_before_the_restart() {
+/// Makes the saved binary one that lacks `--tls-san`.
+const FORGET_FLAG: &str = r#"printf '#!/bin/sh\nexec %s/coracle $(echo "$@" | sed s/tls-san/unknown/)\n' "$PWD" >data/upgrade/coracle"#;
+
+/// A server with `--tls-san`, whose binary differs from the one under test.
+fn former_server() -> Shell {
     let shell = Shell::new().with_data_dir("data");
     shell.ok("mkdir former; { cat coracle; echo; } >former/coracle; chmod +x former/coracle");
     shell.ok("former/coracle server --runtime none --advertise-address 127.0.0.1 --tls-san a.test >log 2>&1 </dev/null &");
     eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell
+}
+
+#[test]
+fn a_flag_that_the_previous_release_lacks_stops_a_rollback_before_the_restart() {
+    let shell = former_server();
     shell.ok("coracle upgrade apply");
-    shell.ok(r#"printf '#!/bin/sh\nexec %s/coracle $(echo "$@" | sed s/tls-san/unknown/)\n' "$PWD" >data/upgrade/coracle"#);
+    shell.ok(FORGET_FLAG);
     let process = shell.ok("cat data/lock");
     shell.refuses("coracle upgrade rollback", "does not know --tls-san");
     assert_eq!(shell.ok("cat data/lock"), process);
     shell.ok("cmp coracle former/coracle && coracle down");
+}
+
+#[test]
+fn a_failed_upgrade_starts_the_previous_release_without_the_flags_that_it_lacks() {
+    let shell = former_server();
+    let broken = format!(
+        "#!/bin/sh\ncase \"$*\" in *--tls-san*) {FORGET_FLAG}; exit 1;; esac\nexec coracle \"$@\"\n"
+    );
+    std::fs::write(shell.home().join("script"), broken).expect("writable");
+    shell.ok("install script broken");
+    shell.refuses("coracle upgrade apply --binary broken", "the previous binary runs again");
+    shell.ok("grep -q s/tls-san/unknown/ former/coracle && coracle down");
+}
+
+#[test]
+fn the_files_of_a_stopped_service_bar_a_rollback_until_they_are_mended() {
+    let shell = former_server();
+    shell.ok("coracle upgrade apply; coracle down");
+    shell.ok(FORGET_FLAG);
+    let configure = |flags: &str| {
+        shell.ok(&format!(
+            "echo '{{apiVersion: coracle.io/v1alpha1, kind: Cluster, flags: {flags}}}' >c.yaml"
+        ));
+    };
+    for (role, unit) in [
+        ("--user up", ".config/systemd/user/coracle-up.service"),
+        ("server", "/etc/systemd/system/coracle-server.service"),
+    ] {
+        configure("{tls-san: a.test}");
+        shell.ok(&format!(
+            "rm -rf .config/systemd; mkdir -p {unit}.d
+            coracle install --print {role} --runtime none --data-dir data --config c.yaml >{unit}"
+        ));
+        let file = shell.home().join("c.yaml");
+        let reason = format!("--tls-san; remove that from {}", file.display());
+        shell.refuses("coracle upgrade rollback", &reason);
+
+        configure("{}");
+        shell.ok(&format!(
+            r#"printf '%s\n' [Service] Environment=MORE=--tls-san=b.test ExecStart= \
+            "$(grep ^ExecStart= {unit}) \$MORE" >{unit}.d/more.conf"#
+        ));
+        shell.refuses("coracle upgrade rollback", "--tls-san; remove that from the ExecStart");
+        shell.ok(&format!("rm {unit}.d/more.conf; cmp coracle former/coracle"));
+    }
+    shell.ok("coracle upgrade rollback; coracle down");
 }
