@@ -93,7 +93,8 @@ struct Previous {
 impl Previous {
     /// Asks with a placeholder for each value, since all users could read a secret on the command line.
     fn require_known(&self, values: &Values, place: &str) -> anyhow::Result<()> {
-        let words = values.words();
+        let mut words = values.words();
+        words.extend(values.switched_off().map(|switch| switch.flag("false")));
         let mut flags: Vec<&str> = words.iter().map(|word| flag_name(word)).collect();
         flags.dedup();
         flags.retain(|flag| {
