@@ -43,6 +43,14 @@ fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
 }
 
 #[test]
+fn a_script_without_a_terminal_gets_the_whole_announcement() {
+    let shell = Shell::new();
+    shell.ok("touch log; setsid --wait sh -c 'coracle up --runtime none >log 2>&1 &'");
+    eventually("the last line", || shell.ok("cat log").contains("Ctrl-C stops the cluster"));
+    shell.ok("coracle down");
+}
+
+#[test]
 fn a_failed_start_leaves_nothing_and_foreign_files_stay() {
     let shell = Shell::new();
     for place in ["", "--cluster dev"] {

@@ -117,6 +117,9 @@ impl Signals {
 }
 
 /// True if no Ctrl-C reaches this process, and its output is a log: a file, or the journal's socket.
+///
+/// `up -d` and service managers give the process a session of its own. A script's `coracle up >log &` does not, and may wait
+/// for any line of the usual output.
 pub fn is_in_background() -> bool {
     use std::os::fd::AsFd;
     use std::os::unix::fs::FileTypeExt;
@@ -124,5 +127,6 @@ pub fn is_in_background() -> bool {
     let output = std::io::stdout().as_fd().try_clone_to_owned().map(std::fs::File::from);
     let kind = output.and_then(|file| file.metadata()).map(|metadata| metadata.file_type());
     kind.is_ok_and(|kind| kind.is_file() || kind.is_socket())
+        && nix::unistd::getsid(None).is_ok_and(|session| session == nix::unistd::getpid())
         && std::fs::File::open("/dev/tty").is_err()
 }
