@@ -176,3 +176,21 @@ fn only_the_status_of_an_ingress_tells_of_a_refusal() {
         mentions(&shop, "closed: no users", is_refused);
     }
 }
+
+#[test]
+fn a_refusal_ends_when_another_controller_has_the_class() {
+    for (controller, labels, is_refused) in [
+        ("coracle.io/ingress", json!({}), true),
+        ("k8s.io/ingress-nginx", json!({}), false),
+        ("traefik.io/ingress-controller", json!({"coracle.io/awaits-ingress": ""}), true),
+    ] {
+        let entries =
+            json!([{"ip": "192.0.2.1", "ports": [{"error": "coracle.io/InvalidPath: too long"}]}]);
+        let class = json!({"metadata": {"labels": labels}, "spec": {"controller": controller}});
+        let shop = shop()
+            .with(Kind::IngressClass, "c", class)
+            .spec(Kind::Ingress, "shop", json!({"ingressClassName": "c"}))
+            .status(Kind::Ingress, "shop", json!({"loadBalancer": {"ingress": entries}}));
+        mentions(&shop, "too long", is_refused);
+    }
+}

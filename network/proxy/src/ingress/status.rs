@@ -14,6 +14,9 @@ use crate::objects::publication;
 use crate::views::Published;
 
 const ERROR_PREFIX: &str = "coracle.io/";
+/// The gravest first.
+const REFUSALS: [&str; 4] =
+    ["UnenforcedRestriction", "InvalidPath", "InvalidCertificate", "InvalidAnnotation"];
 const MAX_MESSAGE_CHARS: usize = 1000;
 /// Time for which another server's differing error stands. That server may be ahead of this one, or of another
 /// release, and without a pause the two would overwrite each other in a loop.
@@ -35,11 +38,14 @@ pub struct Statuses {
 }
 
 impl Statuses {
-    /// Takes all present faults. The first refusal of an Ingress becomes its error.
+    /// Takes all present faults. The gravest refusal of an Ingress becomes its error.
     pub fn begin_pass(&mut self, faults: &[Fault<Ingress>]) {
         self.confirmed_before = std::mem::take(&mut self.confirmed);
         self.errors.clear();
-        for fault in faults.iter().filter(|it| is_refusal(it)) {
+        let refusals = REFUSALS
+            .into_iter()
+            .flat_map(|reason| faults.iter().filter(move |it| it.reason == reason));
+        for fault in refusals.filter(|it| !lacks_certificate(it)) {
             self.errors.entry(fault.object.metadata.uid.clone()).or_insert_with(|| {
                 let message = base::text::cut(&fault.message, MAX_MESSAGE_CHARS);
                 format!("{ERROR_PREFIX}{}: {message}", fault.reason)
@@ -89,12 +95,8 @@ pub fn addresses(ingress: &Ingress, own: IpAddr, servers: &[IpAddr]) -> Vec<IpAd
 }
 
 /// A missing certificate is no refusal: it may be on its way, or an automatic one may stand in.
-fn is_refusal(fault: &Fault<Ingress>) -> bool {
-    match fault.reason {
-        "InvalidAnnotation" | "InvalidPath" | "UnenforcedRestriction" => true,
-        "InvalidCertificate" => !fault.message.contains("is missing"),
-        _ => false,
-    }
+fn lacks_certificate(fault: &Fault<Ingress>) -> bool {
+    fault.reason == "InvalidCertificate" && fault.message.contains("is missing")
 }
 
 fn error_of(entry: &Published) -> Option<&str> {
@@ -166,6 +168,17 @@ mod tests {
             let written = pass(&mut Statuses::default(), published, fault, Instant::now());
             assert_eq!(written.as_deref(), expected, "{published:?} {fault:?}");
         }
+    }
+
+    #[test]
+    fn the_gravest_fault_is_the_error() {
+        let object: Arc<Ingress> =
+            Arc::new(crate::objects::of(json!({"metadata": {}, "spec": {}, "status": {}})));
+        let faults = ["InvalidAnnotation", "UnenforcedRestriction", "InvalidPath"]
+            .map(|reason| Fault { object: object.clone(), reason, message: "bad".to_owned() });
+        let mut statuses = Statuses::default();
+        statuses.begin_pass(&faults);
+        assert_eq!(statuses.errors[&object.metadata.uid], "coracle.io/UnenforcedRestriction: bad");
     }
 
     #[test]

@@ -169,11 +169,25 @@ fn balancers(ingress: &Value) -> &[Value] {
     elements(&ingress["status"]["loadBalancer"]["ingress"])
 }
 
+/// True if the Ingress names another controller's class, for which the built-in proxy does not stand in.
+fn is_handed_over(context: &Context, ingress: &Value) -> bool {
+    let named = class(ingress).and_then(|it| context.state.get(Kind::IngressClass, "", it));
+    named.is_some_and(|it| {
+        let has = |label: &str| it["metadata"]["labels"][label].is_string();
+        let is_awaited = has("coracle.io/awaits-ingress") && !has("coracle.io/replaces-ingress");
+        !is_awaited && has_other_controller(context, ingress)
+    })
+}
+
 /// The built-in proxy keeps the present fault in the status, as `coracle.io/REASON: MESSAGE`.
 fn refused(context: &Context, ingress: &Value) -> Option<Finding> {
     let mut ports = balancers(ingress).iter().flat_map(|it| elements(&it["ports"]));
     let error = ports.find_map(|port| text(port, "/error").strip_prefix("coracle.io/"))?;
     let (reason, message) = error.split_once(": ")?;
+    // A proxy that was turned off has left its last error behind.
+    if is_handed_over(context, ingress) {
+        return None;
+    }
     let subject = Reference::to(Kind::Ingress, ingress);
     let mut secrets = certificates(ingress);
     secrets.extend(passwords(ingress));
