@@ -8,6 +8,22 @@ HEADER = (
     "| suite | tests | passed | equal results | time, s | servers' processor time, s | servers' memory, MiB |\n"
     "|---|---|---|---|---|---|---|"
 )
+# The tests that race with their own controller, with the reason. An entry lapses with its suite's version.
+RACES = {
+    "jobset-controller v0.12.0": {
+        "JobSet controller when the ElasticJobSet feature gate is disabled Elastic scaling behavior is blocked "
+        "rejects updates to parallelism and completions": (
+            "the suite has no webhook, so only a conflict with the controller's write rejects the update "
+            "(https://github.com/kubernetes-sigs/jobset/issues/1258)"
+        ),
+    },
+    "lws-controllers v0.10.0": {
+        "LeaderWorkerSet controller leaderWorkerSet creating or updating "
+        "resize should update the size of the replicas": (
+            "the test copies the StatefulSet's revision to a pod without waiting for the controller to write the new one"
+        ),
+    },
+}
 
 
 @dataclass
@@ -34,10 +50,28 @@ def results_of(report: list[dict[str, Any]]) -> dict[str, str]:
     return results
 
 
-def differences(stock: Outcome, ours: Outcome) -> list[str]:
+@dataclass(frozen=True)
+class Difference:
+    suite: str
+    test: str
+    stock: str
+    ours: str
+
+    def race(self) -> str | None:
+        """The known race that explains it. None explains a test that has panicked or has not run."""
+        if {self.stock, self.ours} != {"passed", "failed"}:
+            return None
+        return RACES.get(self.suite, {}).get(self.test)
+
+    def __str__(self) -> str:
+        line = f"{self.suite}: {self.test}: {self.stock} on stock, {self.ours} on Coracle"
+        return f"{line}; a known race: {self.race()}" if self.race() else line
+
+
+def differences(title: str, stock: Outcome, ours: Outcome) -> list[Difference]:
     names = sorted(stock.results.keys() | ours.results.keys())
     states = ((name, stock.results.get(name, "absent"), ours.results.get(name, "absent")) for name in names)
-    return [f"{name}: {before} on stock, {after} on Coracle" for name, before, after in states if before != after]
+    return [Difference(title, name, before, after) for name, before, after in states if before != after]
 
 
 def row(title: str, stock: Outcome, ours: Outcome) -> str:
