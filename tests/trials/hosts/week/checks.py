@@ -23,7 +23,11 @@ def in_service(server: Server) -> None:
 
 def _problems(server: Server) -> list[str]:
     """A full disk costs the history its records, which `status` tells for an hour."""
-    report = json.loads(server.machine.run("root", f"coracle status -o json --data-dir {DATA_DIR} 2>/dev/null || :"))
+    said = server.machine.run("root", f"coracle status -o json --data-dir {DATA_DIR} 2>/dev/null || :")
+    try:
+        report = json.loads(said)
+    except json.JSONDecodeError as error:
+        raise Failure(f"`status` prints no report: {said!r}") from error
     return [str(problem) for problem in report["problems"] if problem["reason"] != "HistoryLost"]
 
 
