@@ -45,7 +45,7 @@ fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
 #[test]
 fn a_script_without_a_terminal_gets_the_whole_announcement() {
     let shell = Shell::new();
-    shell.ok("touch log; setsid --wait sh -c 'coracle up --runtime none >log 2>&1 &'");
+    shell.ok("setsid --fork coracle up --runtime none </dev/null >log 2>&1");
     eventually("the last line", || shell.ok("cat log").contains("Ctrl-C stops the cluster"));
     shell.ok("coracle down");
 }

@@ -16,6 +16,8 @@ use crate::exit::{CAUSE_VARIABLE, Cause, Failure};
 use crate::files::{self, cannot};
 use crate::{choice, data_dir, systemd, wait};
 
+/// Tells a process that [`spawn`] has started it.
+pub const DETACHED_VARIABLE: &str = "CORACLE_DETACHED";
 /// Time for a cluster to stop, the default grace periods of its pods included.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
 /// The end of a log that an error quotes.
@@ -85,6 +87,7 @@ pub fn spawn(command: &mut Command, log: &Path) -> anyhow::Result<Child> {
     let file = File::options().append(true).create(true).mode(files::PRIVATE).open(log);
     let file = file.with_context(cannot("write", log))?;
     command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+    command.env(DETACHED_VARIABLE, "1");
     // SAFETY: setsid is async-signal-safe.
     unsafe { command.pre_exec(|| Ok(setsid().map(drop)?)) };
     command.spawn().with_context(cannot("run", Path::new(command.get_program())))

@@ -116,17 +116,22 @@ impl Signals {
     }
 }
 
-/// True if no Ctrl-C reaches this process, and its output is a log: a file, or the journal's socket.
+/// True if a command such as `up -d` has detached this process, or if its output goes to systemd's journal.
 ///
-/// `up -d` and service managers give the process a session of its own. A script's `coracle up >log &` does not, and may wait
-/// for any line of the usual output.
+/// A missing terminal is no such sign: a script's `coracle up >log &` may wait for any line of the usual output.
 pub fn is_in_background() -> bool {
-    use std::os::fd::AsFd;
-    use std::os::unix::fs::FileTypeExt;
+    std::env::var_os(local::process::DETACHED_VARIABLE).is_some() || writes_to_journal()
+}
 
+/// Compares the stream itself, because the children of a service, such as CI jobs, inherit the variable.
+fn writes_to_journal() -> bool {
+    use std::os::fd::AsFd;
+    use std::os::unix::fs::MetadataExt;
+
+    let Ok(journal) = std::env::var("JOURNAL_STREAM") else {
+        return false;
+    };
     let output = std::io::stdout().as_fd().try_clone_to_owned().map(std::fs::File::from);
-    let kind = output.and_then(|file| file.metadata()).map(|metadata| metadata.file_type());
-    kind.is_ok_and(|kind| kind.is_file() || kind.is_socket())
-        && nix::unistd::getsid(None).is_ok_and(|session| session == nix::unistd::getpid())
-        && std::fs::File::open("/dev/tty").is_err()
+    let metadata = output.and_then(|file| file.metadata());
+    metadata.is_ok_and(|metadata| journal == format!("{}:{}", metadata.dev(), metadata.ino()))
 }
