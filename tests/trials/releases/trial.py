@@ -16,6 +16,9 @@ from .machine import Machine, write_ssh
 
 # The history keeps the updates of an object of this size as differences.
 LARGE = " ".join(map(str, range(1000)))
+# On a follower, 0.1.0 can lose a name to the controller that makes a stand-in, and then gives this advice.
+LOST_NAME = "another object has its name, or has yet to go; run the command again"
+OLD_REPEATS = 10
 
 
 class Trial:
@@ -118,7 +121,15 @@ class Trial:
         until("the volume in the bin", lambda: volume in run(binary, *listing))
 
     def bring_back(self, shop: Shop, binary: Path) -> None:
-        shop.call(binary, "undo", f"namespace/{shop.namespace}", "--yes")
+        repeats = OLD_REPEATS if binary == self.old else 0
+        for attempt in range(repeats + 1):
+            try:
+                shop.call(binary, "undo", f"namespace/{shop.namespace}", "--yes")
+                break
+            except Failure as failure:
+                if attempt == repeats or LOST_NAME not in str(failure):
+                    raise
+                print(f"repeating the undo, as the old release advises: {LOST_NAME}", flush=True)
         shop.expect_rows()
         print(f"the namespace {shop.namespace} is back with its rows", flush=True)
 
