@@ -1,17 +1,20 @@
 //! The order of policies and webhooks within each phase.
 
+use std::sync::Arc;
+
 use apiserver_core::admission::{Phase, Plugins};
 use apiserver_core::cache::DamagedObject;
-use apiserver_core::registry::{DynamicAdmission, Registry, Served, Write};
+use apiserver_core::registry::{DynamicAdmission, Kind, Registry, Served, Write};
 use async_trait::async_trait;
 use resources::Status;
 use serde_json::Value;
 
-use super::{Attempt, Configuration, Reinvocation, parameters};
+use super::{Attempt, Configuration, Reinvocation, parameters, reservation};
 
 pub struct Phases {
     mutating: Configuration,
     validating: Configuration,
+    leases: Option<Arc<Kind>>,
 }
 
 impl Phases {
@@ -19,6 +22,7 @@ impl Phases {
         Self {
             mutating: Configuration::new("Mutating", served, plugins),
             validating: Configuration::new("Validating", served, plugins),
+            leases: served.resource(reservation::GROUP, reservation::LEASES).cloned(),
         }
     }
 }
@@ -31,7 +35,8 @@ impl DynamicAdmission for Phases {
             Phase::Validating => &self.validating,
         };
         configuration.check_none_lost()?;
-        Ok(!configuration.is_empty())
+        let leases = self.leases.as_deref().filter(|_| matches!(phase, Phase::Validating));
+        Ok(!configuration.is_empty() || leases.is_some_and(|it| !reservation::all(it).is_empty()))
     }
 
     async fn mutate(
@@ -70,9 +75,15 @@ impl DynamicAdmission for Phases {
         warnings: &mut Vec<String>,
     ) -> Result<(), Status> {
         let served = registry.served();
+        let lease = reservation::lease_for(write, object.as_deref());
         let mut attempt = Attempt::new(registry, &served, write, object, warnings)?;
         attempt.check_policies(&self.validating).await?;
-        attempt.call_validating(&self.validating).await
+        attempt.call_validating(&self.validating).await?;
+        // The name may have been reserved during a webhook's call, so this comes last.
+        if let (Some(leases), Some(lease)) = (&self.leases, &lease) {
+            reservation::wait(registry, leases, lease).await?;
+        }
+        Ok(())
     }
 
     fn check_access(

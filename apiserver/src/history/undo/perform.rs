@@ -13,7 +13,7 @@ use apiserver_core::registry::{
 };
 use apiserver_core::request::{Head, Path, ResourcePath};
 use apiserver_core::response::{json_response, status_response};
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 use http::Uri;
 use objects::decode::Format;
 use objects::fields::{items, text};
@@ -30,13 +30,14 @@ use super::quota::{self, Room};
 use super::relations::containers;
 use super::revert::revert;
 use super::storage::{CLAIMS, VOLUMES};
+use crate::admission::dynamic::Reservation;
 use crate::history::api::{self, Object};
 use crate::history::rights::{Rights, path_of};
 use crate::history::states::recorded_part;
 
 /// Concurrent writes: enough to fill a group commit, few enough to leave capacity to other clients.
 pub(super) const WORKERS: usize = 16;
-/// A controller that replaces a missing object at once may be quicker several times.
+/// Attempts to create an object. A quota may lag, and a creation may have passed admission before the reservation.
 const REPLACEMENTS: usize = 16;
 /// Pause between those attempts while a quota still counts the replaced object.
 const QUOTA_PAUSE: Duration = Duration::from_millis(500);
@@ -259,7 +260,24 @@ impl Performer<'_> {
         &self,
         name: &Object,
         former: &Value,
+        replaces: Option<String>,
+        warnings: &mut Vec<String>,
+    ) -> Result<i64, Status> {
+        let mut reservation: Option<Reservation> = None;
+        let created = self.take_name(name, former, replaces, &mut reservation, warnings).boxed().await;
+        if let Some(reservation) = reservation {
+            Box::pin(reservation.release(&self.call.state.registry)).await;
+        }
+        created
+    }
+
+    /// Creates the object, and reserves its name once a controller has been quicker.
+    async fn take_name(
+        &self,
+        name: &Object,
+        former: &Value,
         mut replaces: Option<String>,
+        reservation: &mut Option<Reservation>,
         warnings: &mut Vec<String>,
     ) -> Result<i64, Status> {
         let (kind, object) = self.read(name, former, warnings).await?;
@@ -272,6 +290,10 @@ impl Performer<'_> {
                 // The plan has not seen one that a controller has made since.
                 if round > 0 {
                     Rights::of(self.call).require("delete", path_of(name, "delete")).await?;
+                    if reservation.is_none() && !self.options.dry_run {
+                        let key = scope.key();
+                        *reservation = Some(Box::pin(Reservation::take(registry, &key)).await?);
+                    }
                 }
                 self.delete(name, &uid, None, warnings).await?;
                 if replaces_claim {
