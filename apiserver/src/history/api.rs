@@ -263,6 +263,9 @@ pub struct Step {
     pub fields: Vec<Field>,
     pub more_fields: usize,
     pub done: bool,
+    /// True for the deletion of a pod that the same step creates again. It is not sent.
+    #[serde(skip)]
+    pub is_restart: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

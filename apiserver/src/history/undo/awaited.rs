@@ -80,7 +80,7 @@ impl Awaited {
         for (namespace, steps) in by_namespace {
             let mut candidates = consumers(registry, namespace, &steps)?;
             for step in &steps {
-                if step.task == Task::Delete || step.error.is_some() {
+                if step.task == Task::Delete && !step.is_restart || step.error.is_some() {
                     candidates.remove(&step.object);
                 } else if step.task != Task::Skip {
                     candidates.extend(self.0.remove_entry(&step.object));

@@ -1,5 +1,6 @@
 //! Stuck deletions, absent webhooks, and pods that keep a wrong value.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,6 +61,59 @@ async fn used_claim(world: &World) -> Value {
         json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
     world.post(PODS, &user).await.expect(201);
     world.post(CLAIMS, &json!({"metadata": {"name": "data"}, "spec": spec})).await.expect(201)
+}
+
+#[tokio::test]
+async fn an_object_returns_although_its_stand_in_is_made_again_at_once() {
+    let world = world_for_pods().await;
+    let accounts = format!("{DEFAULT}/serviceaccounts");
+    let path = format!("{accounts}/default");
+    let former = world.get(&path).await.expect(200);
+    world.delete(&path).await.expect(200);
+    let change = world.changes("").await[0]["id"].clone();
+    let stand_in = json!({"metadata": {"name": "default"}});
+    let is_over = Cell::new(false);
+    let controller = async || {
+        while !is_over.get() {
+            let answer = world.post(&accounts, &stand_in).await;
+            assert!(answer.code == 201 || answer.code == 409, "{}", answer.text);
+            tokio::task::yield_now().await;
+        }
+    };
+    let undo = async {
+        let plan = world.undo(json!({"change": change}), true).await.expect(200);
+        is_over.set(true);
+        plan
+    };
+    let (plan, ..) = tokio::join!(undo, controller(), controller(), controller());
+    let present = world.get(&path).await.expect(200);
+    assert_eq!(present["metadata"]["uid"], former["metadata"]["uid"], "{plan}");
+    let leases = world.get("/apis/coordination.k8s.io/v1/leases").await.expect(200);
+    assert!(names(&leases).iter().all(|name| !name.contains("undo")), "{leases}");
+}
+
+#[tokio::test]
+async fn a_restarted_pod_is_awaited_and_gets_a_new_uid_if_its_kubelet_is_silent() {
+    let world = world_for_pods().await;
+    world.post("/api/v1/nodes", &json!({"metadata": {"name": "node"}})).await.expect(201);
+    let mut saved = used_claim(&world).await;
+    saved["metadata"]["uid"] = "00000000-0000-4000-8000-000000000001".into();
+    saved["spec"]["volumeName"] = "disk".into();
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/disk"}});
+    let volume = json!({"metadata": {"name": "disk"}, "spec": spec});
+    world.post("/api/v1/persistentvolumes", &volume).await.expect(201);
+    let path = format!("{PODS}/user");
+    let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    let former = world.patch(&format!("{path}/status"), "merge", &ready).await.expect(200);
+    let restores = format!("{PREFIX}/restores");
+    let mut request = json!({"objects": [saved], "options": {"force": true}});
+    let plan = world.post(&restores, &request).await.expect(200);
+    assert_eq!(plan["awaited"][0]["name"], "user", "{plan}");
+
+    request["options"]["perform"] = true.into();
+    let plan = world.post(&restores, &request).await.expect(200);
+    let present = world.get(&path).await.expect(200);
+    assert_ne!(present["metadata"]["uid"], former["metadata"]["uid"], "{plan}");
 }
 
 #[tokio::test]

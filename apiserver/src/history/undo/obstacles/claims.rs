@@ -11,7 +11,7 @@ use objects::fields::number;
 use resources::Status;
 use serde_json::Value;
 
-use super::pods::{holders, name_of, workload_of};
+use super::pods::{cached, holders, name_of, workload_of};
 use crate::history::api::{Object, Step, Task};
 use crate::history::readiness::is_active;
 use crate::history::rights::{Rights, path_of};
@@ -61,6 +61,7 @@ pub(super) async fn stopped_pods(call: &Call, all: &[Planned]) -> Result<Vec<Ste
             let mut step = Step { task: Task::Delete, object: name_of(&pod), ..Step::default() };
             step.notes.push(format!("it uses the present claim {}, and is made anew", claim.name));
             if !form::has_controller(&pod) {
+                step.is_restart = true;
                 step.conflict = Some(format!(
                     "it has no controller, so it gets {BARE_GRACE_SECONDS} s to end and is created again"
                 ));
@@ -118,12 +119,17 @@ impl Performer<'_> {
         {
             return Err(status);
         }
-        let grace = number(pod, "spec.terminationGracePeriodSeconds").min(BARE_GRACE_SECONDS);
+        // Without a grace period, the removal would not be the kubelet's confirmation.
+        let grace = number(pod, "spec.terminationGracePeriodSeconds").clamp(1, BARE_GRACE_SECONDS);
         let warnings = &mut Vec::new();
         self.delete(&name, uid(pod), Some(grace), warnings).await?;
         self.wait_for_removal(&name, uid(pod)).await?;
-        // Its node may be down.
-        self.delete(&name, uid(pod), Some(0), warnings).await?;
+        let lingers = cached(&self.call.state.registry, &name)?.is_some_and(|it| uid(&it) == uid(pod));
+        if lingers {
+            // A kubelet that misses the deletion would keep the containers of this UID, and so the former volume.
+            form::remove(&mut again, "metadata", &["uid", "creationTimestamp"]);
+            self.delete(&name, uid(pod), Some(0), warnings).await?;
+        }
         self.create(&name, &again, Some(uid(pod).to_owned()), warnings).await.map(drop)
     }
 
