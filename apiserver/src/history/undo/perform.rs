@@ -264,7 +264,8 @@ impl Performer<'_> {
         warnings: &mut Vec<String>,
     ) -> Result<i64, Status> {
         let mut reservation: Option<Reservation> = None;
-        let created = self.take_name(name, former, replaces, &mut reservation, warnings).boxed().await;
+        let created =
+            self.take_name(name, former, replaces, &mut reservation, warnings).boxed().await;
         if let Some(reservation) = reservation {
             Box::pin(reservation.release(&self.call.state.registry)).await;
         }

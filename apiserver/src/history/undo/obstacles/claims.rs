@@ -124,7 +124,8 @@ impl Performer<'_> {
         let warnings = &mut Vec::new();
         self.delete(&name, uid(pod), Some(grace), warnings).await?;
         self.wait_for_removal(&name, uid(pod)).await?;
-        let lingers = cached(&self.call.state.registry, &name)?.is_some_and(|it| uid(&it) == uid(pod));
+        let lingers =
+            cached(&self.call.state.registry, &name)?.is_some_and(|it| uid(&it) == uid(pod));
         if lingers {
             // A kubelet that misses the deletion would keep the containers of this UID, and so the former volume.
             form::remove(&mut again, "metadata", &["uid", "creationTimestamp"]);
