@@ -32,15 +32,12 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Reserves the name of the object with this key, and removes what interrupted requests have left.
+    /// Reserves the name of the object with this key.
     pub async fn take(registry: &Registry, key: &[u8]) -> Result<Self, Status> {
         let leases = registry.resource(GROUP, LEASES).ok_or_else(Status::no_such_resource)?;
         let name = lease_name(key);
-        for entry in all(&leases) {
-            if entry.name() == name || !is_in_force(registry, &leases, entry.name())? {
-                remove(registry, &leases, entry.name()).await?;
-            }
-        }
+        // An interrupted request may have left a Lease that is about to expire.
+        remove(registry, &leases, &name).await?;
         let lease = json!({
             "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
             "metadata": {"namespace": NAMESPACE, "name": name},
@@ -100,9 +97,17 @@ pub(super) fn lease_for(write: Write<'_>, object: Option<&Value>) -> Option<Stri
     Some(lease_name(&scope.kind.key(scope.namespace, name)))
 }
 
+/// Waits until the name is free. Also removes expired Leases, because any Lease sends all writes through this check.
 pub(super) async fn wait(registry: &Registry, leases: &Kind, name: &str) -> Result<(), Status> {
     while is_in_force(registry, leases, name)? {
         tokio::time::sleep(PAUSE).await;
+    }
+    for entry in all(leases) {
+        if !is_in_force(registry, leases, entry.name())?
+            && let Err(status) = Box::pin(remove(registry, leases, entry.name())).await
+        {
+            tracing::warn!(error = %status.message, "an expired reservation's Lease stays");
+        }
     }
     Ok(())
 }

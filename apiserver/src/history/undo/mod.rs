@@ -39,6 +39,7 @@ mod references;
 mod regret;
 mod relations;
 mod remarks;
+mod renewed;
 mod request;
 mod revert;
 mod revocation;

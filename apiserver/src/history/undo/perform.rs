@@ -28,6 +28,7 @@ use super::owners;
 use super::plan::{Planned, Work};
 use super::quota::{self, Room};
 use super::relations::containers;
+use super::renewed::Renewed;
 use super::revert::revert;
 use super::storage::{CLAIMS, VOLUMES};
 use crate::admission::dynamic::Reservation;
@@ -71,6 +72,7 @@ impl Performer<'_> {
         };
         let mut successors: Vec<_> = all.iter().filter_map(owners::adopting_successor).collect();
         let mut lingering = HashSet::new();
+        let mut renewed = Renewed::default();
         for stage in all.chunk_by_mut(|one, other| order(one) == order(other)) {
             if stage.iter().any(|it| matches!(it.work, Work::Create { .. })) {
                 revisions.extend(self.retire_owners(successors.clone()).await);
@@ -86,13 +88,16 @@ impl Performer<'_> {
                 planned.step.error =
                     Some("the newer object with its name was still being deleted".to_owned());
             }
-            match self.retire_claims(stage, warnings).await {
+            match self.retire_claims(stage, &mut renewed, warnings).await {
                 Ok(first) => revisions.extend(first),
                 Err(status) => {
                     for planned in stage.iter_mut().filter(|it| it.step.writes()) {
                         planned.step.error = Some(status.message.clone());
                     }
                 }
+            }
+            for planned in stage.iter_mut() {
+                renewed.follow(&mut planned.work, &mut planned.uid);
             }
             revisions.extend(self.each(stage, false, warnings).await);
             self.unpark_incoming(stage, warnings).await;

@@ -20,6 +20,7 @@ use crate::history::undo::form;
 use crate::history::undo::perform::{Performer, WORKERS};
 use crate::history::undo::plan::{Planned, Work};
 use crate::history::undo::quota;
+use crate::history::undo::renewed::Renewed;
 use crate::history::undo::storage::CLAIMS;
 
 const PROTECTION: &str = "kubernetes.io/pvc-protection";
@@ -80,6 +81,7 @@ impl Performer<'_> {
     pub(in crate::history::undo) async fn retire_claims(
         &self,
         stage: &[Planned],
+        renewed: &mut Renewed,
         warnings: &mut Vec<String>,
     ) -> Result<Option<i64>, Status> {
         let mut first = None;
@@ -100,6 +102,17 @@ impl Performer<'_> {
         let restarts = futures::stream::iter(0..bare.len()).map(|at| self.restart(&bare[at]));
         // A failure must not drop the restarts that are halfway.
         let outcomes: Vec<_> = restarts.buffered(WORKERS).collect().await;
+        let registry = &self.call.state.registry;
+        if !bare.is_empty() {
+            registry.catch_up().await?;
+        }
+        for (pod, outcome) in bare.iter().zip(&outcomes) {
+            if outcome.is_ok()
+                && let Some(present) = cached(registry, &name_of(pod))?
+            {
+                renewed.insert(uid(pod), uid(&present));
+            }
+        }
         outcomes.into_iter().collect::<Result<(), _>>().map(|()| first)
     }
 
