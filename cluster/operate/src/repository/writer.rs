@@ -6,13 +6,14 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::time::Duration;
 
 use anyhow::Context;
 use base::order::Order;
 use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
 use local::{files, node_name};
+use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
 use serde::{Deserialize, Serialize};
 use settings::Record;
 
@@ -116,8 +117,16 @@ impl Writer {
 /// `None` without a birth time, since inodes are reused. The device tells a file system from its snapshots.
 fn directory_id(path: &Path) -> Option<String> {
     let metadata = path.metadata().ok()?;
-    let born = metadata.created().ok()?.duration_since(UNIX_EPOCH).ok()?.as_nanos();
+    let born = birth_time(path)?.as_nanos();
     Some(format!("{}:{}:{}:{born}", node_name::host_name(), metadata.dev(), metadata.ino()))
+}
+
+/// The time since the epoch. `Metadata::created` always fails with musl, which the packages are built with.
+fn birth_time(path: &Path) -> Option<Duration> {
+    let status = statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME).ok()?;
+    let is_known = StatxFlags::from_bits_retain(status.stx_mask).contains(StatxFlags::BTIME);
+    let seconds = u64::try_from(status.stx_btime.tv_sec).ok()?;
+    is_known.then(|| Duration::new(seconds, status.stx_btime.tv_nsec))
 }
 
 /// Without this revision, a restored copy could overwrite a later backup of its original.
@@ -152,6 +161,21 @@ mod tests {
         assert!(writer()?.is_copy);
         fs::write(Entry::RestoredFrom.at(path), "")?;
         assert!(writer().is_err());
+        Ok(())
+    }
+
+    #[test]
+    fn a_renamed_directory_is_recognized_without_its_store() -> anyhow::Result<()> {
+        let root = tempfile::tempdir()?;
+        let path = |name: &str| root.path().join(name);
+        let writer = |name: &str| Writer::from_directory(&path(name), &Record::default());
+        fs::create_dir(path("first"))?;
+        let earlier = writer("first")?;
+        fs::rename(path("first"), path("moved"))?;
+        fs::create_dir(path("moved/new"))?;
+        assert!(writer("moved")?.is_directory_of(&earlier));
+        fs::create_dir(path("other"))?;
+        assert!(!writer("other")?.is_directory_of(&earlier));
         Ok(())
     }
 }
