@@ -12,8 +12,10 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 
 /// Searched after PATH, which a service's environment may cut short.
 const SYSTEM_DIRECTORIES: [&str; 4] = ["/usr/sbin", "/sbin", "/usr/local/sbin", "/usr/bin"];
-/// Longer than the 25 s after which D-Bus gives up, so that its message comes through.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// The programs limit their own waits for D-Bus and for locks, so one that takes long is most likely short of
+/// CPU, and a second try would be no faster. A stop waits for the program, so this is less than systemd
+/// allows for the stop of our units.
+const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 
 /// A program's unsuccessful exit.
@@ -33,6 +35,10 @@ pub(crate) fn failure_output(error: &io::Error) -> Option<&str> {
 
 /// Runs a program and returns all that it prints. That is also the error's text if it fails.
 pub(crate) fn run(name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<String> {
+    run_within(TIMEOUT, name, arguments)
+}
+
+fn run_within(limit: Duration, name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<String> {
     let missing = || io::Error::new(ErrorKind::NotFound, format!("{name} is not installed"));
     let path = find_program(name, std::env::var_os("PATH").as_deref()).ok_or_else(missing)?;
     // A pipe would have to be read while the time is watched.
@@ -40,10 +46,13 @@ pub(crate) fn run(name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<Str
     let mut command = Command::new(path);
     base::oom::unprotect(&mut command).args(arguments).stdin(Stdio::null());
     let mut child = command.stdout(output.try_clone()?).stderr(output.try_clone()?).spawn()?;
-    let deadline = Instant::now() + TIMEOUT;
+    let deadline = Instant::now() + limit;
     while child.try_wait()?.is_none() {
         if Instant::now() > deadline {
             child.kill()?;
+            child.wait()?;
+            let message = format!("{name} did not finish within {} s", limit.as_secs());
+            return Err(io::Error::new(ErrorKind::TimedOut, message));
         }
         std::thread::sleep(POLL_PAUSE);
     }
@@ -75,6 +84,13 @@ fn is_executable(file: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_program_that_takes_too_long_is_reported_with_the_limit() {
+        let error = run_within(Duration::ZERO, "sleep", &["600"]).expect_err("a timeout");
+        assert_eq!(error.kind(), ErrorKind::TimedOut);
+        assert_eq!(error.to_string(), "sleep did not finish within 0 s");
+    }
 
     #[test]
     fn programs_are_searched_on_path_first() {
