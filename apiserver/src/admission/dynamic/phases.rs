@@ -1,20 +1,19 @@
 //! The order of policies and webhooks within each phase.
 
-use std::sync::Arc;
-
 use apiserver_core::admission::{Phase, Plugins};
 use apiserver_core::cache::DamagedObject;
-use apiserver_core::registry::{DynamicAdmission, Kind, Registry, Served, Write};
+use apiserver_core::registry::{DynamicAdmission, Registry, Served, Write};
 use async_trait::async_trait;
 use resources::Status;
 use serde_json::Value;
 
-use super::{Attempt, Configuration, Reinvocation, parameters, reservation};
+use super::reservation::{self, Reservations};
+use super::{Attempt, Configuration, Reinvocation, parameters};
 
 pub struct Phases {
     mutating: Configuration,
     validating: Configuration,
-    leases: Option<Arc<Kind>>,
+    reservations: Option<Reservations>,
 }
 
 impl Phases {
@@ -22,7 +21,7 @@ impl Phases {
         Self {
             mutating: Configuration::new("Mutating", served, plugins),
             validating: Configuration::new("Validating", served, plugins),
-            leases: served.resource(reservation::GROUP, reservation::LEASES).cloned(),
+            reservations: Reservations::new(served),
         }
     }
 }
@@ -35,8 +34,8 @@ impl DynamicAdmission for Phases {
             Phase::Validating => &self.validating,
         };
         configuration.check_none_lost()?;
-        let leases = self.leases.as_deref().filter(|_| matches!(phase, Phase::Validating));
-        Ok(!configuration.is_empty() || leases.is_some_and(|it| !reservation::all(it).is_empty()))
+        let reservations = self.reservations.as_ref().filter(|_| matches!(phase, Phase::Validating));
+        Ok(!configuration.is_empty() || reservations.is_some_and(|it| !it.is_empty()))
     }
 
     async fn mutate(
@@ -80,8 +79,8 @@ impl DynamicAdmission for Phases {
         attempt.check_policies(&self.validating).await?;
         attempt.call_validating(&self.validating).await?;
         // The name may have been reserved during a webhook's call, so this comes last.
-        if let (Some(leases), Some(lease)) = (&self.leases, &lease) {
-            reservation::wait(registry, leases, lease).await?;
+        if let (Some(reservations), Some(lease)) = (&self.reservations, &lease) {
+            reservations.wait(registry, lease).await?;
         }
         Ok(())
     }

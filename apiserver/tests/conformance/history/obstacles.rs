@@ -1,6 +1,5 @@
 //! Stuck deletions, absent webhooks, and pods that keep a wrong value.
 
-use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use crate::harness::{CONFIG_MAPS, TIMEOUT, World, admin, empty_store, names};
 const DEFAULT: &str = "/api/v1/namespaces/default";
 const APPS: &str = "/apis/apps/v1/namespaces/default";
 const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
 const WAIVER: &str = "history.coracle.io/waiver";
@@ -63,33 +63,68 @@ async fn used_claim(world: &World) -> Value {
     world.post(CLAIMS, &json!({"metadata": {"name": "data"}, "spec": spec})).await.expect(201)
 }
 
+async fn undo_leases(world: &World) -> Vec<String> {
+    let mut leases = names(&world.get(LEASES).await.expect(200));
+    leases.retain(|name| name.starts_with("coracle-undo-"));
+    leases
+}
+
 #[tokio::test]
-async fn an_object_returns_although_its_stand_in_is_made_again_at_once() {
+async fn a_creation_waits_while_an_undo_has_reserved_its_name() {
     let world = world_for_pods().await;
     let accounts = format!("{DEFAULT}/serviceaccounts");
     let path = format!("{accounts}/default");
     let former = world.get(&path).await.expect(200);
     world.delete(&path).await.expect(200);
     let change = world.changes("").await[0]["id"].clone();
-    let stand_in = json!({"metadata": {"name": "default"}});
-    let is_over = Cell::new(false);
-    let controller = async || {
-        while !is_over.get() {
-            let answer = world.post(&accounts, &stand_in).await;
-            assert!(answer.code == 201 || answer.code == 409, "{}", answer.text);
-            tokio::task::yield_now().await;
+    // The finalizer makes the undo lose its first round.
+    let stand_in = json!({"metadata": {"name": "default", "finalizers": ["example.com/hold"]}});
+    world.post(&accounts, &stand_in).await.expect(201);
+    let controller = async {
+        until(async || !undo_leases(&world).await.is_empty()).await;
+        let mut creation = Box::pin(world.post(&accounts, &stand_in));
+        let other_names = async {
+            for number in 0..10 {
+                let account = json!({"metadata": {"name": format!("other-{number}")}});
+                world.post(&accounts, &account).await.expect(201);
+            }
+        };
+        tokio::select! {
+            biased;
+            answer = &mut creation => panic!("the creation has not waited: {}", answer.text),
+            () = other_names => {}
         }
+        world.patch(&path, "merge", &json!({"metadata": {"finalizers": null}})).await.expect(200);
+        creation.await.refusal(409);
     };
-    let undo = async {
-        let plan = world.undo(json!({"change": change}), true).await.expect(200);
-        is_over.set(true);
-        plan
-    };
-    let (plan, ..) = tokio::join!(undo, controller(), controller(), controller());
+    let (plan, ()) = tokio::join!(world.undo(json!({"change": change}), true), controller);
     let present = world.get(&path).await.expect(200);
-    assert_eq!(present["metadata"]["uid"], former["metadata"]["uid"], "{plan}");
-    let leases = world.get("/apis/coordination.k8s.io/v1/leases").await.expect(200);
-    assert!(names(&leases).iter().all(|name| !name.contains("undo")), "{leases}");
+    assert_eq!(present["metadata"]["uid"], former["metadata"]["uid"], "{}", plan.text);
+    assert!(undo_leases(&world).await.is_empty());
+}
+
+/// Stores a Lease, whose creation time the API would not accept.
+async fn store_old_lease(world: &World, name: &str) {
+    let lease = json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": {},
+        "metadata": {"namespace": "kube-system", "name": name, "uid": "old", "creationTimestamp": "2000-01-01T00:00:00Z"},
+    });
+    let key = format!("/registry/leases/kube-system/{name}").into();
+    let request = PutRequest { key, value: lease.to_string().into(), ..PutRequest::default() };
+    world.store.put(request).await.expect("a write");
+}
+
+#[tokio::test]
+async fn a_creation_removes_only_the_leases_of_expired_reservations() {
+    let world = World::recording().await;
+    let [expired, fresh] = ["0", "1"].map(|digit| format!("coracle-undo-{}", digit.repeat(32)));
+    let foreign = "coracle-undo-operator";
+    world.post(LEASES, &json!({"metadata": {"name": fresh}})).await.expect(201);
+    store_old_lease(&world, &expired).await;
+    store_old_lease(&world, foreign).await;
+    until(async || undo_leases(&world).await.len() == 3).await;
+    world.post(CONFIG_MAPS, &map("a", "1")).await.expect(201);
+    assert_eq!(undo_leases(&world).await, [fresh.as_str(), foreign]);
 }
 
 #[tokio::test]
