@@ -109,6 +109,7 @@ impl Performer<'_> {
         let failed = all.iter().filter(|planned| planned.step.error.is_some());
         let failed = Vec::from_iter(failed.filter_map(|planned| planned.uid.clone()));
         for planned in all.iter_mut() {
+            renewed.follow_owners(&mut planned.owners);
             planned.owners.retain(|owner| failed.iter().all(|uid| owner["uid"] != *uid));
             planned.step.done |=
                 planned.step.writes() && planned.step.error.is_none() && planned.owners.is_empty();

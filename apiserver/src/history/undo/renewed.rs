@@ -2,8 +2,22 @@
 
 use std::collections::HashMap;
 
+use aws_lc_rs::digest::{SHA256, digest};
+use objects::fields::{at_mut, text};
+use serde_json::Value;
+
+use super::form;
 use super::plan::Work;
 use crate::history::states::uid;
+
+/// Gives a pod another UID. A kubelet that has missed the pod's deletion would keep the containers of the same UID, and so
+/// the former volume. The UID follows from the former one, so that a repeated command recognizes the pod.
+pub(super) fn renew_uid(pod: &mut Value) {
+    let hash = data_encoding::HEXLOWER.encode(digest(&SHA256, uid(pod).as_bytes()).as_ref());
+    let groups = [&hash[..8], &hash[8..12], &hash[12..16], &hash[16..20], &hash[20..32]];
+    pod["metadata"]["uid"] = groups.join("-").into();
+    form::remove(pod, "metadata", &["creationTimestamp"]);
+}
 
 #[derive(Default)]
 pub(super) struct Renewed(HashMap<String, String>);
@@ -13,8 +27,13 @@ impl Renewed {
         self.0.insert(former.to_owned(), present.to_owned());
     }
 
-    /// Aims a later step at the restarted pod. A deletion would otherwise take that pod for gone, and leave it running.
+    /// Aims a later step at the restarted pod. The step would otherwise take that pod for gone.
     pub fn follow(&self, work: &mut Work, resulting_uid: &mut Option<String>) {
+        if let Work::Create { object, .. } = work
+            && let Some(Value::Array(owners)) = at_mut(object, "metadata.ownerReferences")
+        {
+            self.follow_owners(owners);
+        }
         match work {
             Work::Delete { uid } | Work::Create { replaces: Some(uid), .. } => self.renew(uid),
             Work::Revert { before, after, seen } => {
@@ -28,6 +47,15 @@ impl Renewed {
         }
         if let Some(uid) = resulting_uid {
             self.renew(uid);
+        }
+    }
+
+    /// The collector would delete a returning object whose owner has the former UID.
+    pub fn follow_owners(&self, owners: &mut [Value]) {
+        for owner in owners {
+            if let Some(present) = self.0.get(text(owner, "uid")) {
+                owner["uid"] = present.as_str().into();
+            }
         }
     }
 
@@ -52,6 +80,12 @@ mod tests {
             let mut deletion = Work::Delete { uid: planned.to_owned() };
             renewed.follow(&mut deletion, &mut None);
             assert!(matches!(deletion, Work::Delete { uid } if uid == expected), "{planned}");
+
+            let object = json!({"metadata": {"ownerReferences": [{"uid": planned}]}});
+            let mut creation = Work::Create { object, replaces: None };
+            renewed.follow(&mut creation, &mut None);
+            let Work::Create { object, .. } = creation else { panic!("another work") };
+            assert_eq!(object["metadata"]["ownerReferences"][0]["uid"], expected);
 
             let state = || json!({"metadata": {"uid": planned}});
             let mut revert = Work::Revert { before: state(), after: state(), seen: state() };

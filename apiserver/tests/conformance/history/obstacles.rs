@@ -354,6 +354,7 @@ async fn interrupt_and_repeat(is_terminating: bool) {
     let restore = json!({"objects": [saved], "options": {"perform": true, "force": true}});
     let user = format!("{PODS}/user");
     let accounts = format!("{DEFAULT}/serviceaccounts");
+    let former = world.get(&user).await.expect(200);
     // Without its account, the pod cannot be created again.
     let interruption = async {
         until(async || world.get(&user).await.json()["metadata"]["deletionTimestamp"].is_string())
@@ -369,7 +370,13 @@ async fn interrupt_and_repeat(is_terminating: bool) {
     let release = json!({"metadata": {"finalizers": null}});
     world.patch(&format!("{CLAIMS}/data"), "merge", &release).await.expect(200);
     world.post(&restores, &restore).await.expect(200);
-    world.get(&user).await.expect(200);
+    let present = world.get(&user).await.expect(200);
+    assert_ne!(present["metadata"]["uid"], former["metadata"]["uid"], "no node has seen it end");
+
+    let with_pod = json!({"objects": [saved, former]});
+    let plan = world.post(&restores, &with_pod).await.expect(200);
+    let steps = plan["steps"].as_array().expect("steps");
+    assert!(steps.iter().all(|step| step["task"] == "keep"), "{plan}");
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ use crate::history::undo::form;
 use crate::history::undo::perform::{Performer, WORKERS};
 use crate::history::undo::plan::{Planned, Work};
 use crate::history::undo::quota;
-use crate::history::undo::renewed::Renewed;
+use crate::history::undo::renewed::{Renewed, renew_uid};
 use crate::history::undo::storage::CLAIMS;
 
 const PROTECTION: &str = "kubernetes.io/pvc-protection";
@@ -102,27 +102,20 @@ impl Performer<'_> {
         let restarts = futures::stream::iter(0..bare.len()).map(|at| self.restart(&bare[at]));
         // A failure must not drop the restarts that are halfway.
         let outcomes: Vec<_> = restarts.buffered(WORKERS).collect().await;
-        let registry = &self.call.state.registry;
-        if !bare.is_empty() {
-            registry.catch_up().await?;
+        for (pod, outcome) in bare.iter().zip(outcomes) {
+            renewed.insert(uid(pod), &outcome?);
         }
-        for (pod, outcome) in bare.iter().zip(&outcomes) {
-            if outcome.is_ok()
-                && let Some(present) = cached(registry, &name_of(pod))?
-            {
-                renewed.insert(uid(pod), uid(&present));
-            }
-        }
-        outcomes.into_iter().collect::<Result<(), _>>().map(|()| first)
+        Ok(first)
     }
 
-    async fn restart(&self, pod: &Value) -> Result<(), Status> {
+    /// Returns the UID that the pod has afterwards.
+    async fn restart(&self, pod: &Value) -> Result<String, Status> {
         require_stop(&mut Rights::of(self.call), pod).await?;
         let name = name_of(pod);
         let kind = self.present_kind(&name).await?;
         // Only the stored form has the field managers, which tell whether the user has chosen the node.
         let Some(entry) = kind.cache.get(&kind.suffix(&name.namespace, &name.name)) else {
-            return Ok(());
+            return Ok(uid(pod).to_owned());
         };
         let mut again = serde_json::from_slice(&entry.value()?).unwrap_or_else(|_| pod.clone());
         form::revive(&name, false, &mut again);
@@ -140,11 +133,11 @@ impl Performer<'_> {
         let lingers =
             cached(&self.call.state.registry, &name)?.is_some_and(|it| uid(&it) == uid(pod));
         if lingers {
-            // A kubelet that misses the deletion would keep the containers of this UID, and so the former volume.
-            form::remove(&mut again, "metadata", &["uid", "creationTimestamp"]);
+            renew_uid(&mut again);
             self.delete(&name, uid(pod), Some(0), warnings).await?;
         }
-        self.create(&name, &again, Some(uid(pod).to_owned()), warnings).await.map(drop)
+        self.create(&name, &again, Some(uid(pod).to_owned()), warnings).await?;
+        Ok(uid(&again).to_owned())
     }
 
     /// Frees the name of a deleted claim. Its pods end on the volume that they have mounted.
