@@ -34,7 +34,8 @@ impl DynamicAdmission for Phases {
             Phase::Validating => &self.validating,
         };
         configuration.check_none_lost()?;
-        let reservations = self.reservations.as_ref().filter(|_| matches!(phase, Phase::Validating));
+        let reservations =
+            self.reservations.as_ref().filter(|_| matches!(phase, Phase::Validating));
         Ok(!configuration.is_empty() || reservations.is_some_and(|it| !it.is_empty()))
     }
 

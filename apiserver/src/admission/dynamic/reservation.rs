@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use apiserver_core::admission::Operation;
 use apiserver_core::cache::{Entry, Index, Indexed, ResourceCache};
-use apiserver_core::registry::{DeleteOptions, Kind, Preconditions, Registry, Served, Write, WriteOptions, own_write};
+use apiserver_core::registry::{
+    DeleteOptions, Kind, Preconditions, Registry, Served, Write, WriteOptions, own_write,
+};
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -64,7 +66,10 @@ impl Reservation {
 }
 
 fn lease_name(key: &[u8]) -> String {
-    format!("{PREFIX}{}", data_encoding::HEXLOWER.encode(&digest(&SHA256, key).as_ref()[..HASH_BYTES]))
+    format!(
+        "{PREFIX}{}",
+        data_encoding::HEXLOWER.encode(&digest(&SHA256, key).as_ref()[..HASH_BYTES])
+    )
 }
 
 fn is_lease_name(name: &str) -> bool {
@@ -78,7 +83,12 @@ fn is_in_force(registry: &Registry, lease: &Value) -> bool {
     registry.sources.now().as_second().abs_diff(created.as_second()) < LIFE_SECONDS
 }
 
-async fn remove(registry: &Registry, leases: &Kind, name: &str, uid: Option<String>) -> Result<(), Status> {
+async fn remove(
+    registry: &Registry,
+    leases: &Kind,
+    name: &str,
+    uid: Option<String>,
+) -> Result<(), Status> {
     let identity = own_write::identity();
     let options = WriteOptions::default();
     let scope = own_write::scope(leases, (NAMESPACE, name), "", &identity, &options);

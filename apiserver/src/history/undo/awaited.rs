@@ -15,6 +15,7 @@ use resources::Status;
 use serde_json::Value;
 
 use super::form::{has_controller, is_before};
+use super::obstacles::is_deletion_by_plan;
 use super::wish::{Wanted, Wish};
 use crate::history::api::{Object, Plan, Step, Task};
 use crate::history::readiness::{WORKLOADS, Workload, condition, is_active, is_ready};
@@ -97,7 +98,10 @@ impl Awaited {
                 }
                 // The pods here tell nothing of a backup's time.
                 let is_saved = candidate.is_wanted && time.is_none();
-                if candidate.is_ready || !is_saved && candidate.had_ready_pods(&pods) {
+                if candidate.is_ready
+                    || !is_saved && candidate.had_ready_pods(&pods)
+                    || was_ready_until_restart(States { registry, view }, &object, time).await?
+                {
                     plan.awaited.push(object);
                 } else {
                     excused.push(object.to_string());
@@ -136,6 +140,28 @@ impl Candidate {
         let own = || pods.iter().filter(|pod| selector.matches(|key| pod.labels[key].as_str()));
         own().all(|pod| pod.was_ready) && own().map(|_| 1).sum::<i64>() >= self.desired
     }
+}
+
+/// True for a pod that was ready until an undo or a restore restarted it: after `time`, or without its starting since.
+async fn was_ready_until_restart(
+    states: States<'_>,
+    object: &Object,
+    time: Option<Timestamp>,
+) -> Result<bool, Status> {
+    if !object.is("", "pods") {
+        return Ok(false);
+    }
+    let present = states.registry.cached("", "pods", &object.namespace, &object.name)?;
+    let is_pending = present.is_some_and(|pod| text(&pod, "status.phase") == "Pending");
+    let mut cursor =
+        states.view.search(Search::of([Term::object(&object.namespace, &object.name)]));
+    let is_stop = |it: &Record| it.begins_deletion() && Object::from(it) == *object;
+    let Some(stop) = cursor.find(is_stop).await.map_err(refused)? else { return Ok(false) };
+    let is_recent = is_pending || time.is_some_and(|time| time <= stop.at());
+    if !is_recent || !is_deletion_by_plan(&stop) {
+        return Ok(false);
+    }
+    Ok(states.before(&stop).await?.is_some_and(|pod| is_ready(&pod)))
 }
 
 fn is_returning_namespace(step: &Step) -> bool {

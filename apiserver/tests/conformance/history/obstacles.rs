@@ -149,6 +149,10 @@ async fn a_restarted_pod_is_awaited_and_gets_a_new_uid_if_its_kubelet_is_silent(
     let plan = world.post(&restores, &request).await.expect(200);
     let present = world.get(&path).await.expect(200);
     assert_ne!(present["metadata"]["uid"], former["metadata"]["uid"], "{plan}");
+
+    request["options"]["perform"] = false.into();
+    let repeat = world.post(&restores, &request).await.expect(200);
+    assert_eq!(repeat["awaited"][0]["name"], "user", "{repeat}");
 }
 
 #[tokio::test]

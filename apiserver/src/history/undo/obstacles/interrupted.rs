@@ -18,7 +18,7 @@ use crate::history::undo::renewed::renew_uid;
 use crate::history::undo::storage::CLAIMS;
 use crate::history::undo::wish::{Wanted, Wish};
 
-fn is_deletion_by_plan(record: &Record) -> bool {
+pub(in crate::history::undo) fn is_deletion_by_plan(record: &Record) -> bool {
     record.begins_deletion() && matches!(&*record.verb, "undo" | "restore")
 }
 

@@ -23,6 +23,6 @@ mod terminating;
 mod webhooks;
 
 pub(super) use course::Course;
-pub(super) use interrupted::resume_restarts;
+pub(super) use interrupted::{is_deletion_by_plan, resume_restarts};
 pub(super) use lost_claims::{LostClaims, ends_with_its_pods};
 pub(super) use terminating::settle_deletions;
