@@ -233,6 +233,9 @@ fn a_directory_keeps_its_node_under_a_new_host_name_and_a_restored_one_takes_the
         in_pod(&cluster, "cat /data/file", "kept");
     }
     cluster.kubectl(&["delete", "pod", "p"]).ok();
+    cluster.kubectl(&["create", "deployment", "web", "--image=coracle/hello:1"]).ok();
+    cluster.kubectl(&["run", "bare", "--image=coracle/hello:1"]).ok();
+    shows(&cluster, "pods", "{.items[*].status.phase}", "Running Running");
     let (backup, restored) = (files.path().join("backup.tar.gz"), files.path().join("data"));
     let operate = |words: &[&str], data_dir: &Path| {
         run(coracle().args(words).arg(&backup).arg("--data-dir").arg(data_dir), "").ok()
@@ -241,6 +244,8 @@ fn a_directory_keeps_its_node_under_a_new_host_name_and_a_restored_one_takes_the
     drop(cluster);
     operate(&["restore"], &restored);
     let cluster = up.start_in(&restored);
+    let left_behind = "--field-selector=spec.nodeName=first,status.phase=Running";
+    assert_eq!(cluster.kubectl(&["get", "pods", "-oname", left_behind]).ok().trim(), "");
     create_pod(&cluster);
     shows(&cluster, "nodes", "{.items[*].metadata.name}", "third");
     in_pod(&cluster, "cat /data/file", "kept");

@@ -4,6 +4,7 @@
 
 mod command;
 mod copy;
+mod former_pods;
 mod exchange;
 mod identity;
 mod lost_volumes;

@@ -4,8 +4,9 @@
 use std::path::Path;
 
 use run::up::volume_places::{Place, place_volumes};
-use store::{DeleteRangeRequest, Embedded, KeyRange, Store};
+use store::{DeleteRangeRequest, Embedded, KeyRange, RangeRequest, Store};
 
+use super::former_pods;
 use crate::backup::manifest::Manifest;
 
 /// A lone server holds these for minutes, which a server of another name would have to wait out.
@@ -39,6 +40,13 @@ impl Relocation<'_> {
         })
     }
 
+    /// False if both names are nodes of the cluster, as with another server's backup. That node may return to its pods.
+    async fn is_renaming(&self, store: &dyn Store) -> anyhow::Result<bool> {
+        let range = KeyRange::single(format!("/registry/minions/{}", self.node));
+        let known = store.range(RangeRequest { range, ..Default::default() }).await?;
+        Ok(known.kvs.is_empty() && !self.further_nodes.contains(&self.from.node))
+    }
+
     async fn edit(&self, store: &dyn Store) -> anyhow::Result<()> {
         if self.from.node != self.node {
             // Without their Node its pods are collected; with it they would stay Terminating.
@@ -46,6 +54,9 @@ impl Relocation<'_> {
             for key in LEADER_LEASES.map(str::to_owned).into_iter().chain([node]) {
                 let range = KeyRange::single(key);
                 store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
+            }
+            if self.is_renaming(store).await? {
+                former_pods::end(store, &self.from.node).await?;
             }
         }
         let place = Place {
