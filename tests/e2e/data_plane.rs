@@ -244,6 +244,23 @@ fn an_address_has_one_holder_after_a_partition_of_stopped_nodes() {
 }
 
 #[test]
+fn the_error_of_an_ingress_ends_with_the_proxy() {
+    isolate_network();
+    let directory = tempfile::tempdir().expect("a directory");
+    let binary = install(directory.path());
+    let hosts = Hosts { directory, second: Namespace::host(2), binary };
+    let mut server = hosts.server();
+    let restriction = "nginx.ingress.kubernetes.io/whitelist-source-range=bad";
+    hosts.kubectl(&format!("create ingress web --rule=a.test/=web:80 --annotation={restriction}"));
+    let has_error = || hosts.kubectl("get ingress web -ojsonpath={.status}").contains("error");
+    eventually("the error", has_error);
+    server.end(Signal::SIGTERM);
+    let _server = hosts.start("server --data-dir=server --node-name=server --ingress=false");
+    eventually("the end of the error", || !has_error());
+    eventually("the new reason", || hosts.kubectl("get events").contains("Ingress is off"));
+}
+
+#[test]
 fn no_lookup_or_request_fails_while_servers_and_agents_restart() {
     isolate_network();
     let directory = tempfile::tempdir().expect("a directory");

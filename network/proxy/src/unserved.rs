@@ -14,10 +14,11 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::Notices;
-use crate::ingress::{Ingress, IngressClass, unserved};
+use crate::edge::writes::Write;
+use crate::ingress::{Ingress, IngressClass, status, unserved};
 use crate::load_balancer;
 use crate::notices::{Fault, Reported};
-use crate::objects::watch;
+use crate::objects::{name, namespace, watch};
 use crate::reminders::Reminders;
 use crate::views::Service;
 
@@ -25,6 +26,7 @@ use crate::views::Service;
 const PASS_PAUSE: Duration = Duration::from_millis(300);
 /// Time for another load balancer to write a status. Unlike a class, nothing else tells that there is one.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const NO_POOL: &str = "no load balancer gives this Service an address: start the cluster as root \
     with --load-balancer-pool or --load-balancer-on-nodes, or install a load balancer; its node ports work without one";
 
@@ -60,6 +62,32 @@ pub fn report(
 /// For simulated pods, which no add-on serves. Runs until `stop`.
 pub async fn report_ingresses(client: kube::Client, notices: Notices, stop: CancellationToken) {
     report(client, notices, AddOns { has_ingress: false, has_pool: true }, stop).await;
+}
+
+/// Empties the statuses in which a proxy that is now off has left an error.
+///
+/// It does so only once, because another server may still have a proxy, which writes them again.
+pub fn withdraw_errors(client: kube::Client) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let stop = CancellationToken::new();
+        let _cache = stop.clone().drop_guard();
+        let wake = Arc::<Notify>::default();
+        let cache: Cache<Ingress> = watch(&client, Selectors::default(), &wake, &stop);
+        cache.synced().await;
+        for listed in cache.list() {
+            while let Some(write) = due_withdrawal(&cache, &listed) {
+                let Err(error) = write.send(&client).await else { break };
+                tracing::debug!(?error, "cannot write {}", write.path);
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    })
+}
+
+/// The write for the newest version of an Ingress.
+fn due_withdrawal(cache: &Cache<Ingress>, listed: &Ingress) -> Option<Write> {
+    let present = cache.find(namespace(listed), name(listed))?;
+    status::withdrawal(&present)
 }
 
 async fn ingresses(

@@ -313,6 +313,10 @@ impl Services {
         if let Some(sockets) = replaceable {
             super::ingress_release::start(tasks, controller.clone(), sockets);
         }
+        if !self.options.ingress {
+            let with = (controller.clone(), has_taken_over.clone());
+            tasks.job("ingress-errors", with, withdraw_ingress_errors);
+        }
         if self.is_server && !self.options.gateway {
             let with = (controller.clone(), cluster.name.clone(), has_taken_over);
             tasks.job("gateway-endpoints", with, withdraw_from_gateways);
@@ -354,6 +358,18 @@ async fn withdraw_from_gateways(
             tracing::debug!(%error, "cannot remove this server's endpoints of Gateways");
             tokio::time::sleep(RETRY_PAUSE).await;
         }
+    };
+    stop.run_until_cancelled(withdrawing).await;
+}
+
+/// Waits for the former data planes to retire, which would write the errors again.
+async fn withdraw_ingress_errors(
+    (client, has_taken_over): (kube::Client, CancellationToken),
+    stop: CancellationToken,
+) {
+    let withdrawing = async {
+        has_taken_over.cancelled().await;
+        unserved::withdraw_errors(client).await;
     };
     stop.run_until_cancelled(withdrawing).await;
 }

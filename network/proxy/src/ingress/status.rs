@@ -94,6 +94,13 @@ pub fn addresses(ingress: &Ingress, own: IpAddr, servers: &[IpAddr]) -> Vec<IpAd
     all
 }
 
+/// The write that empties a status with an error of ours. Addresses alone may be another controller's.
+pub fn withdrawal(ingress: &Ingress) -> Option<Write> {
+    let mut entries = ingress.status.load_balancer.ingress.iter();
+    let has_error = entries.any(|entry| error_of(entry).is_some());
+    has_error.then(|| Write::status(ingress, &(), publication(&[])))
+}
+
 /// A missing certificate is no refusal: it may be on its way, or an automatic one may stand in.
 fn lacks_certificate(fault: &Fault<Ingress>) -> bool {
     fault.reason == "InvalidCertificate" && fault.message.contains("is missing")
@@ -167,6 +174,17 @@ mod tests {
         ] {
             let written = pass(&mut Statuses::default(), published, fault, Instant::now());
             assert_eq!(written.as_deref(), expected, "{published:?} {fault:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_status_with_our_error_is_withdrawn() {
+        for (error, expected) in [(ERROR, true), (Some("example.com/Other"), false), (None, false)] {
+            let mut object = patch(&[IpAddr::from([192, 0, 2, 1])], error);
+            object["metadata"] = json!({"namespace": "n", "name": "web"});
+            object["spec"] = json!({});
+            let ingress: Ingress = crate::objects::of(object);
+            assert_eq!(withdrawal(&ingress).is_some(), expected, "{error:?}");
         }
     }
 
