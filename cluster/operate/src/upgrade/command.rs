@@ -157,6 +157,15 @@ fn note_rollback(reports: &[Report]) {
         let flags = host.dropped_flags.join(", ");
         eprintln!("note: {} goes without {flags}, which the previous release lacks", host.node);
     }
+    for host in reports {
+        if let Some(place) = &host.unchecked {
+            eprintln!(
+                "note: on {}, the rollback has not checked the settings of {place}; if the previous release \
+                 does not start, remove the newer ones there",
+                host.node
+            );
+        }
+    }
 }
 
 /// Collects and prints the reports of the hosts.

@@ -11,6 +11,7 @@ mod newer_flags;
 mod peers;
 mod plain_unit;
 mod plan;
+mod previous;
 mod report;
 mod rollback;
 mod service_settings;

@@ -7,23 +7,14 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use local::command_line::{CommandLine, flag_name};
-use local::process;
-use local::systemd::Unit;
 use settings::cluster_file::API_VERSION;
 use settings::{Record, key};
 
-use super::report::Saved;
+use super::previous;
 use super::rollback::next_settings;
-use super::service_settings;
-
-/// Only these words of a released binary tell an unknown flag from a refused value, which must not be dropped.
-pub const UNKNOWN_FLAG: &str = "unexpected argument";
 
 /// Fails if the user has given process `pid` such a setting. Returns the flags that a rollback leaves out.
 pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
-    if Unit::of_process(pid).is_some() {
-        service_settings::check(data_dir)?;
-    }
     let command = crate::instance::record(data_dir)?.command_line(data_dir);
     let refused = refused_flags(&command, data_dir)?;
     if refused.is_empty() {
@@ -48,9 +39,8 @@ pub fn check(pid: u32, data_dir: &Path) -> anyhow::Result<Vec<String>> {
     Ok(refused)
 }
 
-/// As [`check`], for a host that is down. It may be unable to restart, so only its service's files count.
+/// As [`check`], for a host that is down. It may be unable to restart, so no recorded flag stops it.
 pub fn check_stopped(data_dir: &Path) -> anyhow::Result<Vec<String>> {
-    service_settings::check(data_dir)?;
     // A damaged record must not bar the way back, whose start does not need it.
     let Ok(record) = next_settings(data_dir) else { return Ok(Vec::new()) };
     refused_flags(&record.command_line(data_dir), data_dir)
@@ -64,16 +54,8 @@ pub fn remove(command: &mut CommandLine, data_dir: &Path) -> anyhow::Result<()> 
 }
 
 fn refused_flags(command: &CommandLine, data_dir: &Path) -> anyhow::Result<Vec<String>> {
-    let binary = Saved::of(data_dir).binary;
     let (role, words) = command.0.split_first().context("the host's command line is empty")?;
-    let takes = |words: &[String]| -> anyhow::Result<bool> {
-        match process::output(process::coracle(&binary, &[role.as_str()]).args(words).arg("--help"))
-        {
-            Ok(_) => Ok(true),
-            Err(error) if error.to_string().contains(UNKNOWN_FLAG) => Ok(false),
-            Err(error) => Err(error.context("the previous release refuses this host's settings")),
-        }
-    };
+    let takes = |words: &[String]| previous::takes(data_dir, role, words);
     let mut refused = Vec::new();
     if takes(words)? {
         return Ok(refused);

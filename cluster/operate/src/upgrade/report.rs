@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::kubernetes::Api;
+use local::systemd::Unit;
 use local::{data_dir, files, process};
 use serde::{Deserialize, Serialize};
 
-use super::newer_flags;
+use super::{newer_flags, service_settings};
 use super::peers::Peers;
 use super::plain_unit::PlainUnit;
 use crate::instance::Instance;
@@ -102,6 +103,8 @@ pub struct Report {
     /// The flags that a rollback leaves out, because the previous binary lacks them.
     #[serde(default)]
     pub dropped_flags: Vec<String>,
+    /// The place of settings that a rollback cannot check against the previous binary.
+    pub unchecked: Option<String>,
 }
 
 impl Report {
@@ -129,6 +132,7 @@ impl Report {
             saved: None,
             peers: None,
             dropped_flags: Vec::new(),
+unchecked: None,
             has_store: record.external_etcd()?.is_none(),
             servers: if record.role == settings::Role::Server {
                 servers(path)?
@@ -148,6 +152,8 @@ impl Report {
         );
         let before: Self = files::read_json(&file)?;
         let pid = process::find(path)?;
+        let may_be_service = pid.is_none_or(|pid| Unit::of_process(pid).is_some());
+        let unchecked = if may_be_service { service_settings::check(path)? } else { None };
         // A process that would not come back as it is must be refused before any host stops.
         let dropped_flags = if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
@@ -157,7 +163,7 @@ impl Report {
         };
         PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
-        Ok(Self { running: running.transpose()?, saved: before.running, dropped_flags, ..before })
+        Ok(Self { running: running.transpose()?, saved: before.running, dropped_flags, unchecked, ..before })
     }
 }
 

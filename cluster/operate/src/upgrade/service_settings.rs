@@ -8,29 +8,27 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use local::command_line::flag_name;
 use local::files::{self, cannot};
-use local::process;
 use local::service::unit::Service;
 use local::systemd::Manager;
 use settings::cluster_file::{self, API_VERSION};
 use settings::{Record, Role, Values, key, switches};
 
-use super::newer_flags::UNKNOWN_FLAG;
-use super::report::Saved;
+use super::previous::takes;
 use crate::service_command::{ServiceCommand, unit_text};
 
 /// The parents of `systemd/system` and `systemd/user`, by precedence.
 const UNIT_ROOTS: [&str; 4] = ["/etc", "/run", "/usr/local/lib", "/usr/lib"];
 
-pub fn check(data_dir: &Path) -> anyhow::Result<()> {
-    let Some(service) = Service::of_directory(data_dir) else { return Ok(()) };
+/// Returns the place of the settings that it could not check, with the reason.
+pub fn check(data_dir: &Path) -> anyhow::Result<Option<String>> {
+    let Some(service) = Service::of_directory(data_dir) else { return Ok(None) };
     let (command, directory) = read_command(&service)?;
     let mut numbered = command.words.iter().enumerate();
-    // A wrapper script hides its flags.
     let Some((at, role)) = numbered.find_map(|(at, word)| Some((at, Role::named(word)?))) else {
-        return Ok(());
+        return Ok(Some(format!("{}, which starts a wrapper", service.unit.name)));
     };
     let words = &command.words[at..];
-    let previous = Previous { binary: Saved::of(data_dir).binary, role };
+    let previous = Previous { data_dir, role };
     let place = format!("the ExecStart that `{}` shows", service.unit.command("cat"));
     let given = Record::unresolved(words, &directory)
         .with_context(|| format!("cannot check {place}"))?
@@ -44,17 +42,17 @@ pub fn check(data_dir: &Path) -> anyhow::Result<()> {
         previous.require_switches(words, &place)?;
     }
 
-    let Some(file) = given.get(key!("config")).map(str::to_owned) else { return Ok(()) };
-    // Only systemd knows the path behind a specifier.
+    let Some(file) = given.get(key!("config")).map(str::to_owned) else { return Ok(None) };
     if command.is_uncertain && !Path::new(&file).exists() {
-        return Ok(());
+        return Ok(Some(format!("{file}, whose path only systemd can resolve")));
     }
     let unusable = "the service would not start with its --config";
-    if cluster_file::config_text(Path::new(&file)).context(unusable)?.contains(API_VERSION) {
-        let resolved = cluster_file::resolve(role, given, &directory).context(unusable)?;
-        previous.require_known(&resolved.record.values, &file)?;
+    if !cluster_file::config_text(Path::new(&file)).context(unusable)?.contains(API_VERSION) {
+        return Ok(Some(format!("{file}, which is not in Coracle's own format")));
     }
-    Ok(())
+    let resolved = cluster_file::resolve(role, given, &directory).context(unusable)?;
+    previous.require_known(&resolved.record.values, &file)?;
+    Ok(None)
 }
 
 /// The service's command and its working directory.
@@ -85,22 +83,19 @@ fn last_value<'a>(command: &'a ServiceCommand, key: &str) -> Option<&'a str> {
     command.directives.iter().rfind(|(name, _)| name == key).map(|(_, value)| value.as_str())
 }
 
-struct Previous {
-    binary: PathBuf,
+struct Previous<'a> {
+    data_dir: &'a Path,
     role: Role,
 }
 
-impl Previous {
+impl Previous<'_> {
     /// Asks with a placeholder for each value, since all users could read a secret on the command line.
     fn require_known(&self, values: &Values, place: &str) -> anyhow::Result<()> {
         let mut words = values.words();
         words.extend(values.switched_off().map(|switch| switch.flag("false")));
         let mut flags: Vec<&str> = words.iter().map(|word| flag_name(word)).collect();
         flags.dedup();
-        flags.retain(|flag| {
-            let answer = self.parse(&format!("{flag}=x"));
-            answer.is_err_and(|error| error.to_string().contains(UNKNOWN_FLAG))
-        });
+        flags.retain(|flag| matches!(self.takes(&format!("{flag}=x")), Ok(false)));
         ensure!(
             flags.is_empty(),
             "the previous release does not know {}; remove that from {place}, and repeat the rollback",
@@ -113,7 +108,7 @@ impl Previous {
         let words: Vec<OsString> = words.iter().map(OsString::from).collect();
         let off = switches::normalize(&self.role.command(), &words).off;
         for word in off.iter().map(|switch| format!("--{switch}=false")) {
-            if self.parse(&word).is_err() {
+            if !matches!(self.takes(&word), Ok(true)) {
                 bail!(
                     "the previous release refuses {word}; remove that from {place}, turn the switch off in the \
                      file of --config, and repeat the rollback"
@@ -123,7 +118,7 @@ impl Previous {
         Ok(())
     }
 
-    fn parse(&self, word: &str) -> anyhow::Result<String> {
-        process::output(&mut process::coracle(&self.binary, &[self.role.name(), word, "--help"]))
+    fn takes(&self, word: &str) -> anyhow::Result<bool> {
+        takes(self.data_dir, self.role.name(), &[word.to_owned()])
     }
 }
