@@ -144,10 +144,12 @@ pub fn logout_note_for(pid: u32) -> Option<String> {
 
 /// A note if the user's systemd runs only while the user is logged in.
 pub fn logout_note() -> Option<String> {
-    let user = User::from_uid(geteuid()).ok()??;
+    // A static binary finds no account that comes from LDAP.
+    let listed = User::from_uid(geteuid()).ok().flatten().map(|user| user.name);
+    let name = listed.or_else(|| std::env::var("USER").ok())?;
     let note =
         "note: the cluster ends at your last logout; `loginctl enable-linger` keeps it running";
-    (!Path::new(LINGER_DIRECTORY).join(user.name).exists()).then(|| note.to_owned())
+    (!Path::new(LINGER_DIRECTORY).join(name).exists()).then(|| note.to_owned())
 }
 
 /// The main process in the output of `systemctl show`: 0 while it is still to come, and `None` if it has ended.
