@@ -314,15 +314,19 @@ fn a_failed_upgrade_starts_the_previous_release_without_the_flags_that_it_lacks(
 fn a_rollback_names_the_settings_that_it_cannot_check() {
     let shell = former_server();
     let unit = "/etc/systemd/system/coracle-server.service";
-    shell.ok("coracle upgrade apply; coracle down; echo 'tls-san: a.test' >c.yaml");
-    shell.ok(&format!(
-        "mkdir -p {unit}.d
-        coracle install --print server --runtime none --data-dir data --config c.yaml >{unit}"
-    ));
-    let notes = || shell.ok("coracle upgrade rollback --dry-run 2>&1");
-    assert!(notes().contains("c.yaml, which is not in Coracle's own format"));
-    shell.ok(&format!(r"printf '%s\n' [Service] ExecStart= ExecStart=/opt/start >{unit}.d/more.conf"));
-    assert!(notes().contains("which starts a wrapper"));
+    for (drop_in, note) in [
+        ("", "c.yaml, which is not in Coracle's own format"),
+        ("ExecStart= ExecStart=/opt/start", "which starts a wrapper"),
+    ] {
+        shell.ok("coracle upgrade apply; coracle down; echo 'tls-san: a.test' >c.yaml");
+        shell.ok(&format!(
+            r"mkdir -p {unit}.d; printf '%s\n' [Service] {drop_in} >{unit}.d/more.conf
+            coracle install --print server --runtime none --data-dir data --config c.yaml >{unit}"
+        ));
+        let said = shell.ok(&format!("coracle upgrade rollback 2>&1; rm -r {unit} {unit}.d"));
+        assert!(said.contains(note), "{said}");
+    }
+    shell.ok("coracle down");
 }
 
 #[test]

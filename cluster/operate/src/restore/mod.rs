@@ -4,8 +4,8 @@
 
 mod command;
 mod copy;
-mod former_pods;
 mod exchange;
+mod former_pods;
 mod identity;
 mod lost_volumes;
 mod named_disks;

@@ -132,7 +132,7 @@ mod tests {
             has_store: true,
             restarts_pods: false,
             dropped_flags: Vec::new(),
-unchecked: None,
+            unchecked: None,
             peers: (role == Role::Server).then(|| peers::Peers {
                 url: node.into(),
                 others: vec![if node == "a" { "b" } else { "a" }.to_owned()],

@@ -4,13 +4,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::kubernetes::Api;
-use local::systemd::Unit;
 use local::{data_dir, files, process};
 use serde::{Deserialize, Serialize};
 
-use super::{newer_flags, service_settings};
 use super::peers::Peers;
 use super::plain_unit::PlainUnit;
+use super::{newer_flags, service_settings};
 use crate::instance::Instance;
 
 /// The directory `upgrade` of a data directory.
@@ -132,7 +131,7 @@ impl Report {
             saved: None,
             peers: None,
             dropped_flags: Vec::new(),
-unchecked: None,
+            unchecked: None,
             has_store: record.external_etcd()?.is_none(),
             servers: if record.role == settings::Role::Server {
                 servers(path)?
@@ -152,8 +151,7 @@ unchecked: None,
         );
         let before: Self = files::read_json(&file)?;
         let pid = process::find(path)?;
-        let may_be_service = pid.is_none_or(|pid| Unit::of_process(pid).is_some());
-        let unchecked = if may_be_service { service_settings::check(path)? } else { None };
+        let unchecked = service_settings::check(path, pid)?;
         // A process that would not come back as it is must be refused before any host stops.
         let dropped_flags = if let Some(pid) = pid {
             Instance::of_process(pid, path)?;
@@ -163,7 +161,13 @@ unchecked: None,
         };
         PlainUnit::plan(path)?;
         let running = pid.map(|pid| Release::of(&process::binary_of(pid)));
-        Ok(Self { running: running.transpose()?, saved: before.running, dropped_flags, unchecked, ..before })
+        Ok(Self {
+            running: running.transpose()?,
+            saved: before.running,
+            dropped_flags,
+            unchecked,
+            ..before
+        })
     }
 }
 

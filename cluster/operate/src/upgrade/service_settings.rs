@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use local::command_line::flag_name;
 use local::files::{self, cannot};
 use local::service::unit::Service;
-use local::systemd::Manager;
+use local::systemd::{Manager, Unit};
 use settings::cluster_file::{self, API_VERSION};
 use settings::{Record, Role, Values, key, switches};
 
@@ -19,9 +19,15 @@ use crate::service_command::{ServiceCommand, unit_text};
 /// The parents of `systemd/system` and `systemd/user`, by precedence.
 const UNIT_ROOTS: [&str; 4] = ["/etc", "/run", "/usr/local/lib", "/usr/lib"];
 
-/// Returns the place of the settings that it could not check, with the reason.
-pub fn check(data_dir: &Path) -> anyhow::Result<Option<String>> {
-    let Some(service) = Service::of_directory(data_dir) else { return Ok(None) };
+/// Returns the place of the settings that it could not check, with the reason. `pid` is the running host.
+pub fn check(data_dir: &Path, pid: Option<u32>) -> anyhow::Result<Option<String>> {
+    let running = pid.and_then(Unit::of_process);
+    if pid.is_some() && running.is_none() {
+        return Ok(None);
+    }
+    let Some(service) = Service::of_directory(data_dir) else {
+        return Ok(running.map(|unit| format!("{}, which is a custom unit", unit.name)));
+    };
     let (command, directory) = read_command(&service)?;
     let mut numbered = command.words.iter().enumerate();
     let Some((at, role)) = numbered.find_map(|(at, word)| Some((at, Role::named(word)?))) else {

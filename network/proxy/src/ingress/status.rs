@@ -179,7 +179,8 @@ mod tests {
 
     #[test]
     fn only_a_status_with_our_error_is_withdrawn() {
-        for (error, expected) in [(ERROR, true), (Some("example.com/Other"), false), (None, false)] {
+        for (error, expected) in [(ERROR, true), (Some("example.com/Other"), false), (None, false)]
+        {
             let mut object = patch(&[IpAddr::from([192, 0, 2, 1])], error);
             object["metadata"] = json!({"namespace": "n", "name": "web"});
             object["spec"] = json!({});
