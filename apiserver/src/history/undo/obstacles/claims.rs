@@ -102,10 +102,12 @@ impl Performer<'_> {
         let restarts = futures::stream::iter(0..bare.len()).map(|at| self.restart(&bare[at]));
         // A failure must not drop the restarts that are halfway.
         let outcomes: Vec<_> = restarts.buffered(WORKERS).collect().await;
-        for (pod, outcome) in bare.iter().zip(outcomes) {
-            renewed.insert(uid(pod), &outcome?);
+        for (pod, outcome) in bare.iter().zip(&outcomes) {
+            if let Ok(present) = outcome {
+                renewed.insert(uid(pod), present);
+            }
         }
-        Ok(first)
+        outcomes.into_iter().find_map(Result::err).map_or(Ok(first), Err)
     }
 
     /// Returns the UID that the pod has afterwards.
