@@ -24,3 +24,4 @@ mod volumes;
 
 pub(crate) use metrics::metrics;
 pub(crate) use serve::serve;
+pub use undo::derived_uid;

@@ -50,4 +50,5 @@ mod target;
 mod wish;
 
 pub(super) use command::Command;
+pub use renewed::derived_uid;
 pub(super) use request::{restore, undo};

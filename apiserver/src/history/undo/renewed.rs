@@ -10,12 +10,17 @@ use super::form;
 use super::plan::Work;
 use crate::history::states::uid;
 
+/// A UUID that depends only on `seed`.
+pub fn derived_uid(seed: &str) -> String {
+    let hex = data_encoding::HEXLOWER.encode(digest(&SHA256, seed.as_bytes()).as_ref());
+    format!("{}-{}-8{}-a{}-{}", &hex[..8], &hex[8..12], &hex[12..15], &hex[15..18], &hex[18..30])
+}
+
 /// Gives a pod another UID. A kubelet that has missed the pod's deletion would keep the containers of the same UID, and so
 /// the former volume. The UID follows from the former one, so that a repeated command recognizes the pod.
 pub(super) fn renew_uid(pod: &mut Value) {
-    let hash = data_encoding::HEXLOWER.encode(digest(&SHA256, uid(pod).as_bytes()).as_ref());
-    let groups = [&hash[..8], &hash[8..12], &hash[12..16], &hash[16..20], &hash[20..32]];
-    pod["metadata"]["uid"] = groups.join("-").into();
+    let renewed = derived_uid(uid(pod));
+    pod["metadata"]["uid"] = renewed.into();
     form::remove(pod, "metadata", &["creationTimestamp"]);
 }
 

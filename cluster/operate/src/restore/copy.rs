@@ -5,12 +5,13 @@
 use std::collections::HashMap;
 
 use anyhow::{bail, ensure};
+use apiserver::history::derived_uid;
 use data_encoding::BASE64;
 use objects::fields::{at_mut, entry, flag, items, items_mut, map, text};
 use objects::local_volume::PREFIX;
 use serde_json::Value;
 
-use super::identity::{derived_uid, replace_strings, retain_fields};
+use super::identity::{replace_strings, retain_fields};
 use super::selection::{
     CLAIM, NAMESPACE, POD_SPECS, Selection, VOLUME, defines, group, is, is_ephemeral, owners,
 };

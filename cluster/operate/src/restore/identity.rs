@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::path::Path;
 
+use apiserver::history::derived_uid;
 use local::data_dir::volumes::{OFFERED_AT, PATH_ON_DISK, SHARED_BY, UNPLACED, Volume};
-use local::files;
 use objects::fields::{at_mut, text};
 use objects::local_volume::{PREFIX, PROVISIONED_BY, PROVISIONER};
 use serde_json::{Value, json};
@@ -15,12 +15,6 @@ use super::selection::POD_SPECS;
 pub const RESTORED_FROM: &str = "coracle.io/restored-from";
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const HOSTNAME: &str = "kubernetes.io/hostname";
-
-/// A UUID that depends only on `seed`.
-pub fn derived_uid(seed: &str) -> String {
-    let hex = files::sha256(seed.as_bytes());
-    format!("{}-{}-8{}-a{}-{}", &hex[..8], &hex[8..12], &hex[12..15], &hex[15..18], &hex[18..30])
-}
 
 /// Replaces each string that is a key of `replacements`, at any depth.
 pub fn replace_strings(value: &mut Value, replacements: &HashMap<String, String>) {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use anyhow::{Context, bail, ensure};
+use apiserver::history::derived_uid;
 use client::local_volume::HOLDS_VOLUMES;
 use kubelet_lite::volume::transfer::Content;
 use local::data_dir::volumes::PATH_ON_DISK;
@@ -227,7 +228,7 @@ impl VolumePlanner<'_> {
             Action::Renew
         };
         if action == Action::Renew {
-            let uid = identity::derived_uid(&rand::random::<u128>().to_string());
+            let uid = derived_uid(&rand::random::<u128>().to_string());
             NewVolume { claim_uid: &uid, ..place }.assign(claim, volume);
             self.streams.check(&Provisioned::of(volume).context("the volume names no node")?)?;
         }
