@@ -25,7 +25,7 @@ pub async fn end(store: &dyn Store, node: &str) -> anyhow::Result<()> {
                 store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
             }
             Some(End::Fail) => {
-                pod["status"] = failed_status(&pod, Timestamp::now());
+                mark_failed(&mut pod, Timestamp::now());
                 let value = objects::object::encode(&pod).into();
                 store.put(PutRequest { key: stored.key, value, ..Default::default() }).await?;
             }
@@ -47,15 +47,16 @@ fn decide(pod: &Value, node: &str) -> Option<End> {
 }
 
 /// The condition is that of the collector, since the `podFailurePolicy` of a Job may ask for it.
-fn failed_status(pod: &Value, now: Timestamp) -> Value {
+fn mark_failed(pod: &mut Value, now: Timestamp) {
     let message = "the cluster was restored without this pod's node";
-    let now = now.strftime("%FT%TZ").to_string();
     let disruption = json!({
         "type": "DisruptionTarget", "status": "True", "reason": "DeletionByPodGC",
-        "message": message, "lastTransitionTime": now,
+        "message": message,
     });
     let class = text(pod, "status.qosClass");
-    json!({"phase": "Failed", "message": message, "qosClass": class, "conditions": [disruption]})
+    let status = json!({"phase": "Failed", "message": message, "qosClass": class});
+    pod["status"] = status;
+    objects::condition::set(pod, disruption, now);
 }
 
 #[cfg(test)]
