@@ -27,6 +27,8 @@ const PASS_PAUSE: Duration = Duration::from_millis(300);
 /// Time for another load balancer to write a status. Unlike a class, nothing else tells that there is one.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// A webhook may refuse one status for ever, which must not hold up the others.
+const WITHDRAWAL_TRIES: u32 = 30;
 const NO_POOL: &str = "no load balancer gives this Service an address: start the cluster as root \
     with --load-balancer-pool or --load-balancer-on-nodes, or install a load balancer; its node ports work without one";
 
@@ -75,9 +77,12 @@ pub fn withdraw_errors(client: kube::Client) -> BoxFuture<'static, ()> {
         let cache: Cache<Ingress> = watch(&client, Selectors::default(), &wake, &stop);
         cache.synced().await;
         for listed in cache.list() {
-            while let Some(write) = due_withdrawal(&cache, &listed) {
+            for tries_left in (0..WITHDRAWAL_TRIES).rev() {
+                let Some(write) = due_withdrawal(&cache, &listed) else { break };
                 let Err(error) = write.send(&client).await else { break };
-                tracing::debug!(?error, "cannot write {}", write.path);
+                if tries_left == 0 {
+                    tracing::warn!(?error, "an outdated error stays in {}", write.path);
+                }
                 sleep(RETRY_PAUSE).await;
             }
         }
