@@ -3,13 +3,33 @@
 use apiserver_core::call::Call;
 use apiserver_core::request::ResourcePath;
 use apiserver_core::response::{Reply, json_response};
+use futures::FutureExt;
 use resources::Status;
+use resources::status::Reason;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{list, purge, undo, volumes};
 
+/// At the end of a rotation of keys, each server may compact the store once.
+const ATTEMPTS: usize = 5;
+
+/// A request reads the journal at one revision, which a rotation of keys, a purge or a full store may compact at any
+/// time. It then begins again: an undo has written nothing by then, and a purge goes on where it has stopped.
 pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
+    let earlier_warnings = warnings.len();
+    for _ in 0..ATTEMPTS {
+        let reply = dispatch(call, warnings).boxed().await;
+        if !reply.as_ref().is_err_and(|status| status.reason == Reason::Expired) {
+            return reply;
+        }
+        warnings.truncate(earlier_warnings);
+    }
+    let message = "the store was compacted during each attempt to read the history; try again";
+    Err(Status::unavailable(message).retry_after(1))
+}
+
+async fn dispatch(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let ResourcePath { version, plural, namespace, name, subresource, .. } = &call.path;
     if version != "v1" || !subresource.is_empty() {
         return Err(Status::no_such_resource());

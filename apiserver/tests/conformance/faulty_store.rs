@@ -12,6 +12,7 @@ use tokio::sync::{OwnedRwLockWriteGuard, RwLock, mpsc};
 struct KeyState {
     damage: Option<Damaged>,
     reads: usize,
+    expiries: usize,
     stall: Arc<RwLock<()>>,
     rival: Option<PutRequest>,
 }
@@ -37,6 +38,19 @@ impl Disk {
     /// Holds up the ranges that start at this key, until the result is dropped.
     pub async fn stall(&self, key: &'static str) -> OwnedRwLockWriteGuard<()> {
         self.with(key.into(), |state| state.stall.clone()).write_owned().await
+    }
+
+    /// Reports a compaction to the next `count` ranges that start at this key and name a revision.
+    pub fn expire(&self, key: &'static str, count: usize) {
+        self.with(key.into(), |state| state.expiries = count);
+    }
+
+    fn take_expiry(&self, key: Bytes) -> bool {
+        self.with(key, |state| {
+            let is_due = state.expiries > 0;
+            state.expiries -= usize::from(is_due);
+            is_due
+        })
     }
 
     /// Lets `rival` commit just before the next transaction on this key.
@@ -75,6 +89,9 @@ impl Store for FaultyStore {
     async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
         let stall = self.disk.with(request.range.key.clone(), |state| state.stall.clone());
         drop(stall.read().await);
+        if request.revision > 0 && self.disk.take_expiry(request.range.key.clone()) {
+            return Err(Error::Compacted { compact_revision: request.revision + 1 });
+        }
         let mut response = self.store.range(request).await?;
         response.kvs.iter_mut().for_each(|kv| self.disk.hold(kv));
         Ok(response)

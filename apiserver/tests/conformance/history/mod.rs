@@ -1,6 +1,7 @@
 //! The journal's API, without controllers. The manual's page runs the rest on a whole cluster.
 
 mod commands;
+mod compaction;
 mod differences;
 mod list;
 mod moments;
