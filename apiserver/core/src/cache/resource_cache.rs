@@ -25,6 +25,7 @@ use super::{
     Change, Clear, Cursor, DamagedObject, Entry, Interest, Lagged, Objects, Remake, Snapshot,
     Subscription,
 };
+use crate::encryption::is_encrypted;
 
 /// Objects that a list may pass over before its selectors get indexes.
 const MAX_UNINDEXED_MISSES: usize = 256;
@@ -215,6 +216,7 @@ impl ResourceCache {
                 self.unreadable_keys().remove(&suffix);
                 return Some((suffix, Arc::new(entry)));
             }
+            Ok(Err(_)) if is_encrypted(&text.clear) => "no key decrypts it".to_owned(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "reading it panicked".to_owned(),
         };
