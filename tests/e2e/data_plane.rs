@@ -203,7 +203,8 @@ impl Drop for Hosts {
             (0..10).any(|_| run(&mut self.command(&line), "").succeeded())
                 && planes(&self.path(name)).is_empty()
         };
-        let are_clean = clean("server") & self.second.enter(|| clean("agent"));
+        let has_agent = self.path("agent").exists();
+        let are_clean = clean("server") & (!has_agent || self.second.enter(|| clean("agent")));
         assert!(are_clean || std::thread::panicking());
     }
 }
