@@ -153,7 +153,7 @@ def uninstall(server: Server) -> None:
     server.root(f"coracle clean --data-dir {DATA_DIR}")
     checks.nothing_left(server.machine)
     server.root(f"coracle rm --data-dir {DATA_DIR}")
-    places = f"{DATA_DIR} /etc/coracle /run/coracle /var/lib/coracle /var/log/pods /var/log/containers"
+    places = f"{DATA_DIR} /etc/coracle /run/coracle /var/lib/coracle /var/lib/kubelet /var/log/pods /var/log/containers"
     # All clusters of a host share this empty file, so none can remove it safely. It goes at the next boot.
     if left := server.root(f"find {places} ! -type d ! -path /run/coracle/host.lock 2>/dev/null | head"):
         raise Failure(f"files are left:\n{left}")
