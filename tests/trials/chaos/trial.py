@@ -4,6 +4,7 @@ import itertools
 import signal
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -165,10 +166,14 @@ class Trial:
         # Under load, a writer may still be at its last object.
         end = None if self.load.done.is_set() else -1
         history = dict(item for writer in self.writers for item in list(writer.history.items())[:end])
+        servers = self.cluster.servers
+        # All at once, since the load lengthens the history while it is read.
+        with ThreadPoolExecutor(len(servers)) as pool:
+            recorded = list(pool.map(recorded_values, [self.cluster.api(server, RECOVERY) for server in servers]))
         return [
             f"at {server.name}, {line}"
-            for server in self.cluster.servers
-            for line in checks.unrecorded(history, recorded_values(self.cluster.api(server, RECOVERY)), self.forgettable)
+            for server, values in zip(servers, recorded, strict=True)
+            for line in checks.unrecorded(history, values, self.forgettable)
         ]
 
     def unrecovered(self, rebooted: tuple[str, ...]) -> list[str]:
