@@ -1,16 +1,16 @@
 """Requests from one host to its pod of the DaemonSet, and to the Service."""
 
+import re
 import socket
-import time
-from dataclasses import dataclass, field
+import sys
+from dataclasses import dataclass
+from pathlib import Path
 
+from . import caller
 from .api import Api
 from .checks import Span, has
 from .node import FaultyNode
 from .workload import PORT
-
-# Seconds for an answer. Until a lost node is noticed, a part of the Service's requests get none.
-TIMEOUT = 0.5
 
 
 @dataclass(frozen=True)
@@ -26,24 +26,28 @@ def steady_pods(api: Api) -> dict[str, Pod]:
     return {node: Pod(one["podIP"], one["containerStatuses"][0]["containerID"]) for node, one in statuses.items()}
 
 
-@dataclass
 class Probe:
-    node: FaultyNode
-    address: str
-    # Times of the answers, and the spans in which a fault excuses their absence.
-    answers: list[float] = field(default_factory=list)
-    excused: list[Span] = field(default_factory=list)
+    def __init__(self, node: FaultyNode, subject: str, address: str) -> None:
+        self._node = node
+        self._name = f"{node.name}-calls-{subject}"
+        self.address = address
+        # The spans in which a fault excuses the absence of answers.
+        self.excused: list[Span] = []
+        self.start()
 
-    def step(self) -> bool:
-        try:
-            with self.node.socket(self.address, socket.SOCK_STREAM) as connection:
-                connection.settimeout(TIMEOUT)
-                connection.connect((self.address, PORT))
-                connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
-                with connection.makefile("rb") as answer:
-                    if b"hello from" not in answer.read():
-                        return False
-        except OSError:
-            return False
-        self.answers.append(time.monotonic())
-        return True
+    def start(self) -> None:
+        """Needed again after a boot, which gives the host a new network namespace and its pod a new address."""
+        arguments = ("-IS", caller.__file__, self.address, str(PORT))
+        self._caller = self._node.launch(Path(sys.executable), *arguments, name=self._name)
+        self._caller.says("calling")
+
+    def stop(self) -> None:
+        self._caller.stop()
+
+    def answers(self) -> list[float]:
+        """Their times, since the first start."""
+        return [float(at) for at in re.findall(r" ([\d.]+) answered\n", self._caller.output())]
+
+    def is_answered(self) -> bool:
+        """Makes one more request."""
+        return not caller.failure(self._node.socket(self.address, socket.SOCK_STREAM), self.address, PORT)

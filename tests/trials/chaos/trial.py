@@ -27,7 +27,7 @@ from .writes import BATCH, Writer, burst, recorded_values
 # The promised times, in seconds. docs/design/chaos.md states them.
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
 # Seconds between two steps of the load.
-WRITE_PAUSE, PROBE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 0.2, 6, 15, 0.5
+WRITE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 6, 15, 0.5
 WIDGET_PAUSE = 2
 UPGRADE_PAUSE = 4
 ROTATION_PAUSE = 20
@@ -60,8 +60,8 @@ class Trial:
         service = install(cluster.api())
         self.expect("the workload starts", self.unsettled, CONVERGENCE)
         self.pods = steady_pods(cluster.api())
-        self.pod_probes = {name: Probe(node, self.pods[name].address) for name, node in cluster.nodes.items()}
-        self.service_probes = {name: Probe(node, service) for name, node in cluster.nodes.items()}
+        self.pod_probes = {name: Probe(node, "pod", self.pods[name].address) for name, node in cluster.nodes.items()}
+        self.service_probes = {name: Probe(node, "service", service) for name, node in cluster.nodes.items()}
         self.writers = [Writer(server.name, cluster.api(server), seed) for server in cluster.servers]
         self.webhooks = Webhooks(cluster.lab, cluster.first.data / "pki")
         addresses = {server.name: server.address for server in cluster.servers}
@@ -103,9 +103,6 @@ class Trial:
             self.check_hosts()
 
     def start_load(self) -> None:
-        # The probes come first, or the time that the other threads take to start would count as an outage.
-        for probe in [*self.pod_probes.values(), *self.service_probes.values()]:
-            self.observers.add(probe.step, PROBE_PAUSE)
         for informer in self.informers:
             self.observers.add(informer.step, WATCH_PAUSE)
         for writer in self.writers:
@@ -138,9 +135,14 @@ class Trial:
         fault, begun = replace(fault, hosts=tuple(node.name for node in nodes)), time.monotonic()
         self.inflicted.append(fault)
         say(str(fault))
-        inflict(fault, nodes)
         rebooted = fault.hosts if fault.kind in (Kind.POWER_CUT, Kind.BLACKOUT) else ()
+        interrupted = [probes[name] for probes in (self.pod_probes, self.service_probes) for name in rebooted]
+        for probe in interrupted:
+            probe.stop()
+        inflict(fault, nodes)
         self.expect("the cluster recovers", partial(self.unrecovered, rebooted), RECOVERY)
+        for probe in interrupted:
+            probe.start()
         for name in rebooted:
             self.pod_probes[name].excused.append((begun, time.monotonic()))
         for name in fault.hosts if fault.kind is Kind.PARTITION else rebooted:
@@ -189,7 +191,7 @@ class Trial:
                 continue
             self.pod_probes[name].address = pods[name].address
             probes = (self.pod_probes[name], self.service_probes[name])
-            found += [f"{name} gets no answer from {probe.address}" for probe in probes if not probe.step()]
+            found += [f"{name} gets no answer from {probe.address}" for probe in probes if not probe.is_answered()]
         if not found:
             self.pods = pods
         return found
@@ -203,7 +205,7 @@ class Trial:
     def unanswered(self) -> list[str]:
         """Thirty requests miss one bad endpoint of seven once in a hundred times."""
         probes = self.service_probes.items()
-        return [f"a request of {name} failed" for name, probe in probes if not all(probe.step() for _ in range(30))]
+        return [f"a request of {name} failed" for name, probe in probes if not all(probe.is_answered() for _ in range(30))]
 
     def check_serving(self, during: checks.Span) -> None:
         offset = time.time() - time.monotonic()
@@ -212,7 +214,7 @@ class Trial:
                 f"{name} had no answer from {probe.address} for {end - begin:.1f} s"
                 f" from {datetime.fromtimestamp(begin + offset, UTC):%H:%M:%S}"
                 for name, probe in probes.items()
-                for begin, end in checks.outages(list(probe.answers), during, probe.excused, limit)
+                for begin, end in checks.outages(probe.answers(), during, probe.excused, limit)
             ]
             self.report("pods keep serving", found)
         pods = steady_pods(self.cluster.api())
@@ -259,7 +261,7 @@ class Trial:
             "rollouts": self.workload.rollouts,
             "Jobs": len(self.workload.completed),
             "claims": sum(name.startswith("claim") for name in self.workload.completed),
-            "answers of the Service": sum(len(probe.answers) for probe in self.service_probes.values()),
+            "answers of the Service": sum(len(probe.answers()) for probe in self.service_probes.values()),
             "lists": sum(informer.lists for informer in self.informers),
             "events": sum(map(sum, counts)),
             "revisions above a batch": max(sum(count > BATCH for count in one) for one in counts),
