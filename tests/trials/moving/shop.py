@@ -16,6 +16,8 @@ PASSING = {"events", "events.events.k8s.io", "componentstatuses", "leases.coordi
 # Parts of the names of the control planes' own objects, and of add-ons that a move sets aside.
 REPLACED = ("coredns", "kube-dns", "kube-proxy", "kube-apiserver-", "kube-controller-manager-", "kube-scheduler-", "etcd-",
             "coracle", "metrics.k8s.io", "csr-", "bootstrap-token-")
+# The registry in the images of the workloads that only show Coracle's built-in parts. Upstream could not run them.
+BUILT_IN = "coracle.invalid/"
 
 
 def deployment(name: str, node: str, command: str, **more: Any) -> dict[str, Any]:
@@ -77,7 +79,8 @@ class Shop:
         """The UID of each object that has to last, by kind, namespace and name."""
         kinds = set(self.kubectl("api-resources --verbs list -o name").split()) - PASSING
         found = json.loads(self.kubectl(f"get {','.join(kind for kind in kinds if 'metrics' not in kind)} -A -o json"))["items"]
-        named = {f"{one['kind']} {one['metadata'].get('namespace', '')}/{one['metadata']['name']}": one for one in found}
+        lasting = [one for one in found if BUILT_IN not in json.dumps(one.get("spec"))]
+        named = {f"{one['kind']} {one['metadata'].get('namespace', '')}/{one['metadata']['name']}": one for one in lasting}
         return {name: one["metadata"].get("uid") for name, one in named.items() if not any(part in name for part in REPLACED)}
 
     def check(self, before: dict[str, str], place: str) -> None:
@@ -89,6 +92,9 @@ class Shop:
         lost = [name for name, uid in before.items() if after.get(name) != uid]
         new = [name for name in after.keys() - before.keys() if name.startswith(("Pod shop/", "ReplicaSet shop/"))]
         assert not lost and not new, f"lost: {lost}; new: {new}"
+        if place != "Coracle":
+            images = self.kubectl("get pods,deployments,daemonsets -A -o 'jsonpath={..image}'")
+            assert POSTGRES in images and BUILT_IN not in images, f"the images after the export: {images}"
         assert self.kubectl("get secret password -o jsonpath={.data.word}") == "YWhveQ=="
         self.kubectl("--tls-server-name api.example.com get --raw /version")
         self.server.sh(f"curl -fsk -H 'Authorization: Bearer {self.token}' https://{self.server.address}:6443/apis")
