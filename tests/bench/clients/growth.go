@@ -45,8 +45,8 @@ func growthWorkloads(s scale) []workload {
 			return define(ctx, c, objectName(number)+"."+routeGroup)
 		})
 	}}
-	add("namespace", "delete a namespace beside N definitions", groups, definitions, 10, deleteNamespaces)
-	add("definition", "create a definition beside N others", groups, definitions, 4, addDefinitions)
+	add("namespace", "delete a namespace beside N CRDs", groups, definitions, 10, deleteNamespaces)
+	add("definition", "create a CRD beside N others", groups, definitions, 4, addDefinitions)
 	return all
 }
 
