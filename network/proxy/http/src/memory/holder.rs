@@ -35,7 +35,7 @@ pub(crate) struct Holder {
     peer: IpAddr,
     /// The connection of a stream.
     pub(super) parent: Option<Arc<Holder>>,
-    /// The streams of a connection wait here, so that it has only one place in the ledger's queue.
+    /// The streams of a connection wait here, so that it has only one place among the waiting requests.
     turn: tokio::sync::Mutex<()>,
     is_ended: AtomicBool,
     task: AtomicWaker,
@@ -147,7 +147,7 @@ impl Holder {
 
     pub(super) async fn admit(&self) {
         let _turn = self.parent.as_deref().unwrap_or(self).turn.lock().await;
-        self.ledger.room().await;
+        self.ledger.room_for_request().await;
         self.reserve();
         self.state().is_restarted = true;
     }

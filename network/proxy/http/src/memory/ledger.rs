@@ -55,6 +55,8 @@ pub struct Ledger {
     entries: Mutex<Entries>,
     /// Held by the first of those that wait for room. The lock is fair.
     queue: tokio::sync::Mutex<()>,
+    /// Held by the only request that has a place in `queue`.
+    request_queue: tokio::sync::Mutex<()>,
     pub(super) sweep_wanted: Notify,
     pub(super) swept: Notify,
     pub(super) stalled: AtomicU64,
@@ -154,15 +156,24 @@ impl Ledger {
     }
 
     pub(super) fn has_queue(&self) -> bool {
-        self.queue.try_lock().is_err()
+        self.queue.try_lock().is_err() || self.request_queue.try_lock().is_err()
     }
 
     pub(super) fn has_room(&self) -> bool {
         self.used() < self.levels().admission()
     }
 
+    /// Waits for room for a request on an open connection.
+    ///
+    /// All such requests share one place in the queue, because a listener has only one for its whole backlog. With a
+    /// place for each request, a listener would accept one connection in each round of hundreds.
+    pub(super) async fn room_for_request(&self) {
+        let _first = self.request_queue.lock().await;
+        self.room().await;
+    }
+
     /// Waits for room, in the order of arrival.
-    pub(super) async fn room(&self) {
+    async fn room(&self) {
         let _first = self.queue.lock().await;
         loop {
             let swept = self.swept.notified();
@@ -199,5 +210,37 @@ impl Accounting for Ledger {
 impl fmt::Debug for Ledger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&self.usage(), f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::poll;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_listener_takes_turns_with_all_waiting_requests() {
+        let limit = 1 << 20;
+        let ledger = Ledger::with_limit(limit);
+        let mut counted = 0;
+        ledger.recount(&mut counted, limit);
+        let mut requests: Vec<_> = (0..10).map(|_| Box::pin(ledger.room_for_request())).collect();
+        for request in &mut requests {
+            assert!(poll!(request).is_pending());
+        }
+        let mut connection = Box::pin(ledger.room());
+        assert!(poll!(&mut connection).is_pending());
+
+        ledger.recount(&mut counted, 0);
+        ledger.swept.notify_waiters();
+        assert!(poll!(&mut requests[0]).is_ready());
+        assert!(poll!(&mut requests[1]).is_pending());
+        assert!(poll!(&mut connection).is_ready());
+        assert!(ledger.has_queue(), "a later request must not pass those that wait");
+        for request in &mut requests[1..] {
+            assert!(poll!(request).is_ready());
+        }
+        assert!(!ledger.has_queue());
     }
 }
