@@ -13,6 +13,8 @@ struct KeyState {
     damage: Option<Damaged>,
     reads: usize,
     expiries: usize,
+    /// Ranges that succeed before the first expiry.
+    spared: usize,
     stall: Arc<RwLock<()>>,
     rival: Option<PutRequest>,
 }
@@ -45,8 +47,20 @@ impl Disk {
         self.with(key.into(), |state| state.expiries = count);
     }
 
+    /// Reports a compaction to one such range, after `spared` others.
+    pub fn expire_after(&self, key: &'static str, spared: usize) {
+        self.with(key.into(), |state| {
+            state.expiries = 1;
+            state.spared = spared;
+        });
+    }
+
     fn take_expiry(&self, key: Bytes) -> bool {
         self.with(key, |state| {
+            if state.spared > 0 {
+                state.spared -= 1;
+                return false;
+            }
             let is_due = state.expiries > 0;
             state.expiries -= usize::from(is_due);
             is_due

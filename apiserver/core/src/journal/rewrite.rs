@@ -9,11 +9,14 @@ use store_contract::{
     Compare, Damaged, DeleteRangeRequest, Error, KeyRange, KeyValue, RangeRequest, RequestOp, Txn,
 };
 
-use super::keys::Folder;
+use super::keys::{Folder, PackName};
 use super::pack;
 use super::read::Search;
 use super::record::Record;
 use super::write::{Journal, put};
+
+/// At the end of a rotation of keys, each server may compact the store once.
+const COMPACTIONS: usize = 5;
 
 #[async_trait]
 pub trait Editor: Send {
@@ -40,7 +43,7 @@ impl Journal {
         }
         // Packs come last: a fresh record that escapes into one is met there.
         let mut visited = HashSet::new();
-        let mut packs = self.view().await?.packs_for(search);
+        let mut packs = self.present_packs(search).await?;
         loop {
             let keys = packs.into_iter().map(|name| self.keys.pack(name));
             let round: Vec<Bytes> = keys.filter(|key| visited.insert(key.clone())).collect();
@@ -48,10 +51,21 @@ impl Journal {
                 changed += self.rewrite_key(Folder::Packs, key.clone(), editor).await?;
             }
             // Thinning may have moved the records of a pack to another before their turn.
-            packs = self.view().await?.packs_for(search);
+            packs = self.present_packs(search).await?;
             let present: HashSet<Bytes> = packs.iter().map(|name| self.keys.pack(*name)).collect();
             if round.iter().all(|key| present.contains(key)) {
                 return Ok(changed);
+            }
+        }
+    }
+
+    /// Outlasts compactions, since a rewrite that began again would not count the records that it has changed.
+    async fn present_packs(&self, search: &Search) -> Result<Vec<PackName>, Error> {
+        let mut compactions = 0;
+        loop {
+            match self.view().await {
+                Err(Error::Compacted { .. }) if compactions < COMPACTIONS => compactions += 1,
+                view => return Ok(view?.packs_for(search)),
             }
         }
     }

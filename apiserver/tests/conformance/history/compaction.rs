@@ -12,16 +12,20 @@ use crate::harness::{CONFIG_MAPS, World, empty_store};
 /// Every view of the journal reads this folder at its revision.
 const TERMS: &str = "/coracle/history/registry:terms/";
 
-#[tokio::test]
-async fn a_request_begins_again_after_a_compaction() {
-    let disk = Disk::default();
+async fn world_on(disk: &Disk) -> World {
     let store = empty_store().await;
     let faulty = Arc::new(FaultyStore { store: store.clone(), disk: disk.clone() });
     let configure = |config: &mut Config| {
         record(config);
         config.store = faulty;
     };
-    let world = World::start(store, configure).await.expect("a server");
+    World::start(store, configure).await.expect("a server")
+}
+
+#[tokio::test]
+async fn a_request_begins_again_after_a_compaction() {
+    let disk = Disk::default();
+    let world = world_on(&disk).await;
     let object = format!("{CONFIG_MAPS}/a");
     world.post(CONFIG_MAPS, &map("a", "right")).await.expect(201);
     world.delete(&object).await.expect(200);
@@ -39,4 +43,18 @@ async fn a_request_begins_again_after_a_compaction() {
 
     disk.expire(TERMS, usize::MAX);
     world.get(&changes).await.refused_with(503, "try again");
+}
+
+#[tokio::test]
+async fn a_purge_counts_the_values_that_it_has_erased_before_a_compaction() {
+    // A purge makes two views in its dry run, and two while it erases.
+    for spared in 0..4 {
+        let disk = Disk::default();
+        let world = world_on(&disk).await;
+        world.post(CONFIG_MAPS, &map("a", "secret")).await.expect(201);
+        world.delete(&format!("{CONFIG_MAPS}/a")).await.expect(200);
+        disk.expire_after(TERMS, spared);
+        let purge = format!("{PREFIX}/namespaces/default/changes?object=cm/a");
+        assert_eq!(world.delete(&purge).await.expect(200)["values"], 1, "after {spared} views");
+    }
 }
