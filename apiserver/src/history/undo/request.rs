@@ -11,7 +11,9 @@ use resources::Status;
 
 use super::form::{self, DEFINITIONS};
 use super::needs::Needs;
-use super::obstacles::{Course, LostClaims, resume_restarts, settle_deletions};
+use super::obstacles::{
+    Course, LostClaims, avoid_unconfirmed_uids, resume_restarts, settle_deletions,
+};
 use super::outlook::Outlook;
 use super::permission::{Request, require_rights};
 use super::plan::{Circumstances, Planned, plan};
@@ -68,6 +70,7 @@ pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Res
     if request.to.is_none() {
         Box::pin(resume_restarts(states, undoes, shown, &mut wishes)).await?;
     }
+    Box::pin(avoid_unconfirmed_uids(states, &mut wishes)).await?;
     // The objects that a workload needs may be stuck too.
     measures.extend(settle_deletions(registry, &mut wishes, request.options.force)?);
     wishes.iter_mut().for_each(nodes::keep_successor);
@@ -138,6 +141,7 @@ pub async fn restore(call: &Call, warnings: &mut Vec<String>) -> Result<Plan, St
     let Restore { objects, volumes_with_data, options } = serve::body(call)?;
     let mut wishes = wish::of_objects(states, objects).await?;
     Box::pin(resume_restarts(states, 0, 0, &mut wishes)).await?;
+    Box::pin(avoid_unconfirmed_uids(states, &mut wishes)).await?;
     let measures = settle_deletions(registry, &mut wishes, options.force)?;
     let mut remarks = Remarks::default();
     Box::pin(finished::settle(states, &mut wishes, &mut remarks)).await?;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use store::{KeyRange, PutRequest, Store};
 use store_contract::RangeRequest;
 
+use super::past::mark;
 use super::{PREFIX, map};
 use crate::faulty_store::{Disk, FaultyStore};
 use crate::harness::{CONFIG_MAPS, TIMEOUT, World, admin, empty_store, names};
@@ -141,6 +142,7 @@ async fn a_restarted_pod_is_awaited_and_gets_a_new_uid_if_its_kubelet_is_silent(
     let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     let former = world.patch(&format!("{path}/status"), "merge", &ready).await.expect(200);
     let restores = format!("{PREFIX}/restores");
+    let mut back_in_time = mark();
     let mut request = json!({"objects": [saved], "options": {"force": true}});
     let plan = world.post(&restores, &request).await.expect(200);
     assert_eq!(plan["awaited"][0]["name"], "user", "{plan}");
@@ -153,6 +155,15 @@ async fn a_restarted_pod_is_awaited_and_gets_a_new_uid_if_its_kubelet_is_silent(
     request["options"]["perform"] = false.into();
     let repeat = world.post(&restores, &request).await.expect(200);
     assert_eq!(repeat["awaited"][0]["name"], "user", "{repeat}");
+
+    back_in_time["object"] = "pod/user".into();
+    let plan = world.undo(back_in_time.clone(), true).await.expect(200);
+    assert_eq!(world.get(&path).await.expect(200), present, "{plan}");
+
+    world.delete(&format!("{path}?gracePeriodSeconds=0")).await.expect(200);
+    let plan = world.undo(back_in_time, true).await.expect(200);
+    let returned = world.get(&path).await.expect(200);
+    assert_ne!(returned["metadata"]["uid"], former["metadata"]["uid"], "{plan}");
 }
 
 #[tokio::test]
@@ -359,6 +370,7 @@ async fn interrupt_and_repeat(is_terminating: bool) {
     let user = format!("{PODS}/user");
     let accounts = format!("{DEFAULT}/serviceaccounts");
     let former = world.get(&user).await.expect(200);
+    let dependent = world.post(CONFIG_MAPS, &owned(map("a", "1"), &former)).await.expect(201);
     // Without its account, the pod cannot be created again.
     let interruption = async {
         until(async || world.get(&user).await.json()["metadata"]["deletionTimestamp"].is_string())
@@ -381,6 +393,13 @@ async fn interrupt_and_repeat(is_terminating: bool) {
     let plan = world.post(&restores, &with_pod).await.expect(200);
     let steps = plan["steps"].as_array().expect("steps");
     assert!(steps.iter().all(|step| step["task"] == "keep"), "{plan}");
+
+    let collected = format!("{CONFIG_MAPS}/a");
+    world.delete(&collected).await.expect(200);
+    let with_dependent = json!({"objects": [former, dependent], "options": {"perform": true}});
+    let plan = world.post(&restores, &with_dependent).await.expect(200);
+    let owners = world.get(&collected).await.expect(200)["metadata"]["ownerReferences"].take();
+    assert_eq!(owners[0]["uid"], present["metadata"]["uid"], "{plan}");
 }
 
 #[tokio::test]

@@ -7,14 +7,13 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use apiserver_core::journal::{Action, Record, Search, Term};
-use apiserver_core::registry::{is_deleting, refused};
+use apiserver_core::registry::refused;
 use resources::Status;
 
 use super::pods::held_claims;
 use crate::history::api::Object;
-use crate::history::states::{States, uid};
+use crate::history::states::States;
 use crate::history::undo::form;
-use crate::history::undo::renewed::renew_uid;
 use crate::history::undo::storage::CLAIMS;
 use crate::history::undo::wish::{Wanted, Wish};
 
@@ -43,7 +42,6 @@ pub(in crate::history::undo) async fn resume_restarts(
             && namespaces.contains(it.namespace.as_str())
             && (follows_claim(it) || it.undoes == undoes)
     };
-    let mut unconfirmed = HashSet::new();
     while let Some(stop) = cursor.find(is_stop).await.map_err(refused)? {
         let former = states.before(&stop).await?;
         let Some(former) = former.filter(|pod| !form::has_controller(pod)) else { continue };
@@ -55,9 +53,6 @@ pub(in crate::history::undo) async fn resume_restarts(
         if !follows_claim(&stop) && !held_deleted_claim {
             continue;
         }
-        if !is_confirmed(states, &stop).await? {
-            unconfirmed.insert(stop.uid.clone());
-        }
         let object = Object::from(&stop);
         let search = Search::of([Term::object(&stop.namespace, &stop.name)]);
         let mut later = states.view.search(search.after(stop.revision));
@@ -68,23 +63,7 @@ pub(in crate::history::undo) async fn resume_restarts(
             wishes.push(Wish { object, wanted, after: None, present, later: None });
         }
     }
-    for wish in wishes.iter_mut().filter(|it| it.object.is("", "pods") && it.after.is_none()) {
-        let (Wanted::Former(pod) | Wanted::Saved(pod)) = &mut wish.wanted else { continue };
-        let living = wish.present.as_ref().filter(|it| !is_deleting(it)).map(uid);
-        while unconfirmed.contains(uid(pod)) && living != Some(uid(pod)) {
-            renew_uid(pod);
-        }
-    }
     Ok(())
-}
-
-/// True if a node has removed the stopped pod, and so has ended its containers.
-async fn is_confirmed(states: States<'_>, stop: &Record) -> Result<bool, Status> {
-    let search = Search::of([Term::object(&stop.namespace, &stop.name)]);
-    let mut later = states.view.search(search.after(stop.revision));
-    let is_removal = |it: &Record| it.uid == stop.uid && it.ends_object();
-    let removal = later.find(is_removal).await.map_err(refused)?;
-    Ok(removal.is_some_and(|it| it.user.starts_with("system:node:")))
 }
 
 /// The revisions at which claims with the names of wanted ones were first deleted.

@@ -20,9 +20,11 @@ mod pods;
 mod rollout;
 mod stale;
 mod terminating;
+mod unconfirmed;
 mod webhooks;
 
 pub(super) use course::Course;
 pub(super) use interrupted::{is_deletion_by_plan, resume_restarts};
 pub(super) use lost_claims::{LostClaims, ends_with_its_pods};
 pub(super) use terminating::settle_deletions;
+pub(super) use unconfirmed::avoid_unconfirmed_uids;
