@@ -389,7 +389,9 @@ async fn interrupt_and_repeat(is_terminating: bool) {
     let present = world.get(&user).await.expect(200);
     assert_ne!(present["metadata"]["uid"], former["metadata"]["uid"], "no node has seen it end");
 
-    let with_pod = json!({"objects": [saved, former]});
+    let mut pending = former.clone();
+    pending["spec"]["nodeName"].take();
+    let with_pod = json!({"objects": [saved, pending]});
     let plan = world.post(&restores, &with_pod).await.expect(200);
     let steps = plan["steps"].as_array().expect("steps");
     assert!(steps.iter().all(|step| step["task"] == "keep"), "{plan}");

@@ -7,12 +7,11 @@ use std::collections::HashMap;
 
 use apiserver_core::journal::{Action, Record, Search, Term};
 use apiserver_core::registry::{is_deleting, refused};
-use objects::fields::at_mut;
+use objects::fields::{at_mut, has, items};
 use resources::Status;
 use serde_json::Value;
 
 use super::interrupted::is_deletion_by_plan;
-use super::pods::held_claims;
 use crate::history::states::{States, uid};
 use crate::history::undo::assigned;
 use crate::history::undo::renewed::{Renewed, renew_uid};
@@ -45,15 +44,17 @@ fn is_stop(record: &Record) -> bool {
     is_deletion_by_plan(record) && record.action() == Action::Marked
 }
 
+/// While a finalizer holds the pod, the kubelet's deletion is only a sequel.
 fn is_confirmation(record: &Record) -> bool {
-    record.ends_object() && record.user.starts_with("system:node:")
+    (record.ends_object() || record.is_sequel()) && record.user.starts_with("system:node:")
 }
 
 /// True for a pod with claims that is to be created again, or to replace another.
 fn is_returning_pod(wish: &Wish) -> bool {
     let (Wanted::Former(pod) | Wanted::Saved(pod)) = &wish.wanted else { return false };
     let is_update = wish.after.as_ref().is_some_and(|after| uid(after) == uid(pod));
-    wish.object.is("", "pods") && !is_update && held_claims(pod).next().is_some()
+    let has_claim = items(pod, "spec.volumes").iter().any(|it| has(it, "persistentVolumeClaim"));
+    wish.object.is("", "pods") && !is_update && has_claim
 }
 
 fn renew_wishes(wishes: &mut [Wish], is_unconfirmed: &dyn Fn(&str) -> bool) {

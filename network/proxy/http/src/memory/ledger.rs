@@ -237,8 +237,8 @@ mod tests {
         assert!(poll!(&mut requests[0]).is_ready());
         assert!(poll!(&mut requests[1]).is_pending());
         assert!(poll!(&mut connection).is_ready());
-        assert!(ledger.has_queue(), "a later request must not pass those that wait");
         for request in &mut requests[1..] {
+            assert!(ledger.has_queue(), "a later request must not pass those that wait");
             assert!(poll!(request).is_ready());
         }
         assert!(!ledger.has_queue());
