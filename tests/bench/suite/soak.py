@@ -32,16 +32,9 @@ WRITE_INTERVAL, POD_INTERVAL, SAMPLE_INTERVAL, KILL_INTERVAL, DOWN_TIME = 0.1, 1
 MIN_SAMPLES, MIN_KILLS = 40, 4
 REQUEST_TIMEOUT = 5
 GROWTH_ALLOWED = 0.1
-# This load fills that much history in about ten minutes. With the default, the disk rightly grows for over an hour.
-HISTORY_MAX_SIZE = "16Mi"
-# The disk peaks before each snapshot. The second one, after half an hour, has to lie in the first three quarters.
-MIN_MINUTES_JUDGED = 45
+# History grows until its second compaction, after ten minutes, which has to lie in the first half.
+MIN_MINUTES_JUDGED = 20
 CHART_POINTS = 120
-
-
-def lasting_peak(samples: list[float]) -> float:
-    """The highest level of two samples in a row. A single one may meet the moment in which two snapshots exist."""
-    return max(map(min, itertools.pairwise(samples)), default=samples[0])
 
 
 @dataclass(frozen=True)
@@ -55,7 +48,7 @@ class Gauge:
         """The level of the third quarter of a run, and that of the last."""
         half, last = len(samples) // 2, len(samples) * 3 // 4
         if self is DISK:  # It rises until each snapshot, which may be rarer than a quarter, so peaks are compared.
-            return lasting_peak(samples[:last]), lasting_peak(samples[last:])
+            return max(samples[:last]), max(samples[last:])
         return statistics.median(samples[half:last]), statistics.median(samples[last:])
 
     def is_flat(self, samples: list[float]) -> bool:
@@ -73,7 +66,7 @@ class CappedNode(Node):
         self.cap = usage.Cap(lab, CAP_MIB)
         self.wrapper = self.cap.prefix
         self.samples: dict[Gauge, list[float]] = defaultdict(list)
-        cluster.join(self, "server", f"--history-max-size={HISTORY_MAX_SIZE}")
+        cluster.join(self, "server")
 
     def sample(self) -> None:
         """The memory is that of all under the cap: the server, and the shims of its pods."""

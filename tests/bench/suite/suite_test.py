@@ -178,7 +178,6 @@ class Soak(unittest.TestCase):
             ("one spike", soak.DESCRIPTORS, [500 if step == 350 else 100 for step in steps], True),
             ("leaks", soak.DESCRIPTORS, [100 + step // 3 for step in steps], False),
             ("rare snapshots", soak.DISK, [50 + step % 170 for step in steps], True),
-            ("two snapshots at once", soak.DISK, [300 if step == 340 else 50 + step % 170 for step in steps], True),
             ("no snapshot", soak.DISK, [50 + step for step in steps], False),
         ]
         for name, gauge, samples, flat in cases:
