@@ -155,6 +155,15 @@ fn a_second_down_hurries_the_first() {
 }
 
 #[test]
+fn a_killed_down_leaves_no_process_that_holds_the_directory() {
+    let steps = "kill -9 $pid; wait $pid || true
+        coracle down 2>stop.log & first=$!; waits stop.log; kill -9 $first; wait $first || true
+        within flock --nonblock data/lock true
+        coracle down --now; rm node.log; start";
+    hurried_task_fails(1, steps);
+}
+
+#[test]
 fn a_second_node_stop_hurries_the_first() {
     let steps = "coracle node stop node-2 2>stop.log & first=$!; waits stop.log
         coracle node stop 2 --now; wait $first; coracle node start 2";

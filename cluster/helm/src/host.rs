@@ -6,8 +6,6 @@ use std::{fmt, io};
 
 use anyhow::{Context, ensure};
 use local::files;
-use nix::sys::prctl::set_pdeathsig;
-use nix::sys::signal::Signal;
 use tokio::process::Command;
 use tokio::sync::oneshot;
 
@@ -83,8 +81,7 @@ pub async fn run(helm: &Path, kubeconfig: &Path, plan: &Plan) -> anyhow::Result<
 ///
 /// The kernel ties a child to the thread that has started it, and tokio's threads come and go. So one is held meanwhile.
 async fn tied_output(mut command: Command) -> io::Result<Output> {
-    // SAFETY: prctl is a plain system call.
-    unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGKILL)?)) };
+    local::process::tie(command.as_std_mut());
     let (started, child) = oneshot::channel();
     let (_hold, released) = oneshot::channel::<()>();
     let _parent = base::task::spawn_blocking(move || {

@@ -1,7 +1,7 @@
 //! Child processes, and clusters in the background.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -9,8 +9,10 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use nix::errno::Errno;
+use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{Pid, setsid};
+use nix::unistd::{Pid, getpid, getppid, setsid};
 
 use crate::exit::{CAUSE_VARIABLE, Cause, Failure};
 use crate::files::{self, cannot};
@@ -43,6 +45,23 @@ pub fn coracle(binary: &Path, words: &[&str]) -> Command {
         }
     }
     command
+}
+
+/// Makes the kernel kill the command's process when the thread that starts it ends.
+///
+/// A child that outlived a killed command would keep its lock, or write its files, while the user repeats the command.
+pub fn tie(command: &mut Command) -> &mut Command {
+    let parent = getpid();
+    // SAFETY: prctl and getppid are plain system calls.
+    unsafe { command.pre_exec(move || end_with(parent)) }
+}
+
+/// As [`tie`], from within a forked child. Fails if `parent` has already ended.
+pub fn end_with(parent: Pid) -> io::Result<()> {
+    set_pdeathsig(Signal::SIGKILL)?;
+    // A parent outside the child's PID namespace has no number there.
+    let is_alive = [parent, Pid::from_raw(0)].contains(&getppid());
+    if is_alive { Ok(()) } else { Err(Errno::ESRCH.into()) }
 }
 
 /// Runs a command and returns its output; its messages become the error.
@@ -179,7 +198,7 @@ pub fn stop_pods_within(
     let mut command = coracle(&program, &["clean", "--data-dir"]);
     command.arg(data_dir).args(seconds.map(|seconds| format!("--grace-period={seconds}")));
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().with_context(cannot("run", &program))?;
+    let mut child = tie(&mut command).spawn().with_context(cannot("run", &program))?;
     let errors = BufReader::new(child.stderr.take().expect("it is piped"));
     let mut messages = Vec::new();
     for line in errors.lines().map_while(Result::ok) {
@@ -193,7 +212,16 @@ pub fn stop_pods_within(
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::ExitStatusExt;
+
     use super::*;
+
+    #[test]
+    fn a_tied_child_is_killed_when_its_parent_ends() {
+        let parent = std::thread::spawn(|| tie(Command::new("sleep").arg("60")).spawn());
+        let mut child = parent.join().expect("a thread").expect("a child");
+        assert_eq!(child.wait().expect("a status").signal(), Some(Signal::SIGKILL as i32));
+    }
 
     #[test]
     fn only_the_code_of_a_child_that_was_asked_tells_the_cause() {

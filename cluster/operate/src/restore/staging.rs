@@ -118,7 +118,7 @@ impl Staging {
         let jump = format!("--bump-revision={}", REVISION_JUMP + age * REVISIONS_PER_SECOND);
         let words = ["ctl", "snapshot", "restore", &jump, "--mark-compacted", "--data-dir"];
         let (target, snapshot) = (self.path.join("member"), std::path::absolute(snapshot)?);
-        process::output(process::coracle(binary, &words).args([&target, &snapshot]))?;
+        process::output(process::tie(process::coracle(binary, &words).args([&target, &snapshot])))?;
         files::rename(&target.join(STORE), &self.entry(STORE))
     }
 

@@ -10,7 +10,7 @@ use nix::libc;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::wait::{WaitStatus, waitpid};
-use nix::unistd::{ForkResult, fork, pipe2};
+use nix::unistd::{ForkResult, fork, getpid, pipe2};
 
 use super::ids::{NoIds, Subordinate, enter_namespace};
 
@@ -84,11 +84,14 @@ fn mount_new(kind: &str, target: &str) -> Result<(), String> {
 pub fn attempt(work: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
     let failed = |errno: Errno| format!("cannot run a check in a child process: {}", errno.desc());
     let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(failed)?;
+    let parent = getpid();
     // SAFETY: this process has a single thread.
     match unsafe { fork() }.map_err(failed)? {
         ForkResult::Child => {
             drop(reader);
-            let reason = work().err().unwrap_or_default();
+            // The child shares its parent's locks.
+            let tied = local::process::end_with(parent).map_err(|error| error.to_string());
+            let reason = tied.and_then(|()| work()).err().unwrap_or_default();
             let _ = File::from(writer).write_all(reason.as_bytes());
             // SAFETY: ends the child without the exit handlers of its parent.
             unsafe { libc::_exit(0) }
