@@ -5,6 +5,7 @@ The third server is never killed, because a restart would hide a slow leak.
 
 import contextlib
 import itertools
+import json
 import random
 import signal
 import statistics
@@ -32,9 +33,14 @@ WRITE_INTERVAL, POD_INTERVAL, SAMPLE_INTERVAL, KILL_INTERVAL, DOWN_TIME = 0.1, 1
 MIN_SAMPLES, MIN_KILLS = 40, 4
 REQUEST_TIMEOUT = 5
 GROWTH_ALLOWED = 0.1
-# History grows until its second compaction, after ten minutes, which has to lie in the first half.
+# The revisions grow until their second compaction, after ten minutes, which has to lie in the first half.
 MIN_MINUTES_JUDGED = 20
 CHART_POINTS = 120
+# The data grows until the history is full, which takes longer than a run, so the disk is judged beside the data. The
+# last snapshot and the log hold it twice, and the next snapshot once. The index holds it once, and has as much unused room.
+COPIES_OF_DATA = 5
+# The store's reserve of 32 MiB, and the node's other files.
+FIXED_MB = 40
 
 
 @dataclass(frozen=True)
@@ -42,13 +48,11 @@ class Gauge:
     name: str
     unit: str
     # Growth up to this amount is noise, even where it is more than GROWTH_ALLOWED.
-    slack: float
+    slack: float = 0
 
     def levels(self, samples: list[float]) -> tuple[float, float]:
         """The level of the third quarter of a run, and that of the last."""
         half, last = len(samples) // 2, len(samples) * 3 // 4
-        if self is DISK:  # It rises until each snapshot, which may be rarer than a quarter, so peaks are compared.
-            return max(samples[:last]), max(samples[last:])
         return statistics.median(samples[half:last]), statistics.median(samples[last:])
 
     def is_flat(self, samples: list[float]) -> bool:
@@ -56,7 +60,14 @@ class Gauge:
         return later - earlier <= max(self.slack, earlier * GROWTH_ALLOWED)
 
 
-MEMORY, DESCRIPTORS, DISK = Gauge("private memory", "MiB", 2), Gauge("descriptors", "", 5), Gauge("disk", "MB", 2)
+MEMORY = Gauge("private memory", "MiB", 2)
+DESCRIPTORS = Gauge("descriptors", "", 5)
+OTHER_FILES = Gauge("files outside the store", "MB", 2)
+DISK = Gauge("disk", "MB")
+
+
+def disk_limit(data_mb: float) -> float:
+    return FIXED_MB + COPIES_OF_DATA * data_mb
 
 
 class CappedNode(Node):
@@ -73,6 +84,12 @@ class CappedNode(Node):
         self.samples[MEMORY].append(usage.own_memory(self.cap.processes()))
         self.samples[DESCRIPTORS].append(usage.descriptors(str(self.process.pid)))
         self.samples[DISK].append(usage.disk_bytes(self.data) / 1e6)
+        self.samples[OTHER_FILES].append(usage.disk_bytes(self.data, without="store") / 1e6)
+
+    def data_mb(self) -> float:
+        """The size of the store's keys and values, with their revisions and the history."""
+        [endpoint] = json.loads(self.ctl("endpoint", "status", "--write-out=json"))
+        return float(endpoint["Status"]["dbSizeInUse"]) / 1e6
 
 
 class Ledger:
@@ -137,6 +154,7 @@ class Soak:
         self.ledger = Ledger(self._api, MAPS)
         self.minutes: list[float] = []
         self.kills = self.replaced = 0
+        self.most_data_mb = 0.0
 
     def await_pods(self) -> None:
         running = [server.process for server in self.servers]
@@ -176,21 +194,32 @@ class Soak:
             self._churn(down, [server for server in self.servers if server is not victim])
             victim.spawn()
             self._churn(half, self.servers)
+            self.most_data_mb = max(self.most_data_mb, self.servers[-1].data_mb())
             latest = (
                 f"{one.name} {' '.join(f'{row[-1]:.0f}' for row in one.samples.values())}" for one in self.servers
             )
             print(
-                f"minute {self.minutes[-1]:.0f}: MiB, descriptors, MB: {'; '.join(latest)}", file=sys.stderr, flush=True
+                f"minute {self.minutes[-1]:.0f}: MiB, descriptors, MB, of those outside the store: {'; '.join(latest)}", file=sys.stderr, flush=True
             )
         self.await_pods()
         for api in self._apis.values():
             until("a server's answer", lambda: api.send("GET", "/readyz"))  # noqa: B023
             self.ledger.check_all(api)
 
+    def _series(self) -> dict[str, list[list[float]]]:
+        series = {}
+        for gauge, server in itertools.product((MEMORY, DESCRIPTORS, DISK), self.servers):
+            if len(samples := server.samples[gauge]) < 4:
+                continue
+            points = [[round(minute, 2), round(value, 1)] for minute, value in zip(self.minutes, samples, strict=False)]
+            series[f"{gauge.name}, {gauge.unit or 'number'}/{server.name}"] = points[:: -(-len(points) // CHART_POINTS)]
+        return series
+
     def outcome(self) -> Outcome:
         minutes = round((time.monotonic() - self._began) / 60)
         out_of_memory = sum(server.cap.kills() for server in self.servers)
         most = max((value for server in self.servers for value in server.samples[MEMORY]), default=0)
+        most_disk = max((value for server in self.servers for value in server.samples[DISK]), default=0)
         figures: Side = {
             ("length", "min"): minutes,
             ("servers killed", ""): self.kills,
@@ -200,12 +229,16 @@ class Soak:
             ("acknowledged writes lost", ""): len(self.ledger.lost),
             ("processes killed for memory", ""): out_of_memory,
             ("private memory under one cap, at most", "MiB"): most,
+            ("disk of one server, at most", "MB"): most_disk,
+            ("data in the store, at most", "MB"): self.most_data_mb,
         }
         failures = self.ledger.lost[:10] + [f"{out_of_memory} processes were killed for memory"] * bool(out_of_memory)
         if self.ledger.errors > self.ledger.writes:
             failures.append("most writes were not acknowledged")
-        series, is_judged = {}, minutes >= MIN_MINUTES_JUDGED
-        for gauge, server in itertools.product((MEMORY, DESCRIPTORS, DISK), self.servers):
+        is_judged = minutes >= MIN_MINUTES_JUDGED
+        if is_judged and most_disk > disk_limit(self.most_data_mb):
+            failures.append(f"a server has {most_disk:.0f} MB on disk for {self.most_data_mb:.0f} MB of data")
+        for gauge, server in itertools.product((MEMORY, DESCRIPTORS, OTHER_FILES), self.servers):
             if len(samples := server.samples[gauge]) < 4:
                 continue
             earlier, later = gauge.levels(samples)
@@ -214,10 +247,8 @@ class Soak:
             )
             if is_judged and not gauge.is_flat(samples):
                 failures.append(f"{gauge.name} of {server.name} is not flat: from {earlier:.1f} to {later:.1f}")
-            points = [[round(minute, 2), round(value, 1)] for minute, value in zip(self.minutes, samples, strict=False)]
-            series[f"{gauge.name}, {gauge.unit or 'number'}/{server.name}"] = points[:: -(-len(points) // CHART_POINTS)]
         outcome = Outcome.of(figures)
-        outcome.failures, outcome.series = failures, series
+        outcome.failures, outcome.series = failures, self._series()
         if not is_judged:
             outcome.missing.append(f"whether the levels are flat, which takes {MIN_MINUTES_JUDGED} minutes")
         return outcome

@@ -177,11 +177,16 @@ class Soak(unittest.TestCase):
             ("leaks after a peak", soak.MEMORY, [200, *(40 + step / 10 for step in steps)], False),
             ("one spike", soak.DESCRIPTORS, [500 if step == 350 else 100 for step in steps], True),
             ("leaks", soak.DESCRIPTORS, [100 + step // 3 for step in steps], False),
-            ("rare snapshots", soak.DISK, [50 + step % 170 for step in steps], True),
-            ("no snapshot", soak.DISK, [50 + step for step in steps], False),
         ]
         for name, gauge, samples, flat in cases:
             self.assertEqual(gauge.is_flat(samples), flat, name)
+
+    def test_the_disk_may_hold_two_snapshots_but_not_a_log_that_is_never_cut(self) -> None:
+        data, index, reserve = 100, 135, 34
+        during_snapshot = reserve + index + 3 * data
+        log_of_an_hour = 450
+        self.assertLessEqual(during_snapshot, soak.disk_limit(data))
+        self.assertGreater(reserve + index + log_of_an_hour, soak.disk_limit(data))
 
     def test_a_lost_write_is_found_before_it_is_overwritten(self) -> None:
         maps = Maps()

@@ -74,13 +74,13 @@ def lab_processes() -> set[str]:
     return found
 
 
-def disk_bytes(directory: Path) -> int:
-    """The blocks of the files below a directory, without the file systems that are mounted there."""
+def disk_bytes(directory: Path, without: str = "") -> int:
+    """The blocks of the files below a directory, without one named entry and the file systems that are mounted there."""
     total, device = 0, directory.stat().st_dev
     with contextlib.suppress(FileNotFoundError):  # A running server deletes files.
         for entry in directory.iterdir():
             with contextlib.suppress(FileNotFoundError):
-                if (status := entry.lstat()).st_dev == device:
+                if entry.name != without and (status := entry.lstat()).st_dev == device:
                     below = entry.is_dir() and not entry.is_symlink()
                     total += status.st_blocks * 512 + (disk_bytes(entry) if below else 0)
     return total
