@@ -244,8 +244,7 @@ mod tests {
         data_dir::claim(&original)?;
         std::os::unix::fs::symlink(disk.path(), original.join(VOLUMES))?;
         std::fs::create_dir_all(original.join("replaced-1-1-1").join(STORE))?;
-        let mut copier = std::process::Command::new("cp");
-        process::output(process::tie(copier.arg("-a").args([&original, &copy])))?;
+        process::output(std::process::Command::new("cp").arg("-a").args([&original, &copy]))?;
         Undo::find(&original, None)?;
         let refusal = Undo::find(&copy, None).err().context("the copy is not refused")?;
         assert!(refusal.to_string().contains("/original uses"), "{refusal}");

@@ -6,9 +6,13 @@ use super::plan::numbers;
 use super::report::Release;
 
 /// A version, and what is lost by going back to any before it.
-const LIMITS: [(&str, &str); 5] = [
+const LIMITS: [(&str, &str); 6] = [
     ("0.2.0", "updates of objects over 1 KiB since the upgrade cannot be undone; deletions can"),
     ("0.2.0", "backups lack the files of volumes that a pathPattern has put on another disk"),
+    (
+        "0.2.0",
+        "pruning a repository that a copy of the cluster shares can delete the copy's backups",
+    ),
     (
         "0.2.0",
         "Ingresses with auth-url, rate limits, client certificates or ssl-passthrough are not served",
