@@ -36,8 +36,11 @@ GROWTH_ALLOWED = 0.1
 # The revisions grow until their second compaction, after ten minutes, which has to lie in the first half.
 MIN_MINUTES_JUDGED = 20
 CHART_POINTS = 120
-# The data grows until the history is full, which takes longer than a run, so the disk is judged beside the data. The
-# last snapshot and the log hold it twice, and the next snapshot once. The index holds it once, and has as much unused room.
+# The data grows until the history is full, which takes longer than a run. So it has a bound instead of a level: the
+# history's 128 MiB, and the revisions of ten minutes, each with its record.
+MAX_DATA_MB = 200
+# The last snapshot and the log hold the data twice, and the next snapshot once. The index holds it once, and may have
+# as much unused room.
 COPIES_OF_DATA = 5
 # The store's reserve of 32 MiB, and the node's other files.
 FIXED_MB = 40
@@ -198,9 +201,8 @@ class Soak:
             latest = (
                 f"{one.name} {' '.join(f'{row[-1]:.0f}' for row in one.samples.values())}" for one in self.servers
             )
-            print(
-                f"minute {self.minutes[-1]:.0f}: MiB, descriptors, MB, of those outside the store: {'; '.join(latest)}", file=sys.stderr, flush=True
-            )
+            units = "MiB, descriptors, MB, MB outside the store"
+            print(f"minute {self.minutes[-1]:.0f}: {units}: {'; '.join(latest)}", file=sys.stderr, flush=True)
         self.await_pods()
         for api in self._apis.values():
             until("a server's answer", lambda: api.send("GET", "/readyz"))  # noqa: B023
@@ -236,6 +238,8 @@ class Soak:
         if self.ledger.errors > self.ledger.writes:
             failures.append("most writes were not acknowledged")
         is_judged = minutes >= MIN_MINUTES_JUDGED
+        if self.most_data_mb > MAX_DATA_MB:
+            failures.append(f"the store has {self.most_data_mb:.0f} MB of data")
         if is_judged and most_disk > disk_limit(self.most_data_mb):
             failures.append(f"a server has {most_disk:.0f} MB on disk for {self.most_data_mb:.0f} MB of data")
         for gauge, server in itertools.product((MEMORY, DESCRIPTORS, OTHER_FILES), self.servers):
