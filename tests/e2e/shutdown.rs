@@ -154,13 +154,25 @@ fn a_second_down_hurries_the_first() {
     hurried_task_fails(1, steps);
 }
 
-#[test]
-fn a_killed_down_leaves_no_process_that_holds_the_directory() {
-    let steps = "kill -9 $pid; wait $pid || true
-        coracle down 2>stop.log & first=$!; waits stop.log; kill -9 $first; wait $first || true
+/// Kills `command` while it waits for the task that a killed cluster has left.
+fn killed_command_releases_the_directory(command: &str) {
+    let steps = format!(
+        "coracle backup --volumes saved.tar.gz; kill -9 $pid; wait $pid || true
+        coracle {command} 2>stop.log & first=$!; waits stop.log; kill -9 $first; wait $first || true
         within flock --nonblock data/lock true
-        coracle down --now; rm node.log; start";
-    hurried_task_fails(1, steps);
+        coracle down --now; rm node.log; start"
+    );
+    hurried_task_fails(1, &steps);
+}
+
+#[test]
+fn a_killed_down_releases_the_directory() {
+    killed_command_releases_the_directory("down");
+}
+
+#[test]
+fn a_killed_restore_releases_the_directory() {
+    killed_command_releases_the_directory("restore saved.tar.gz --force");
 }
 
 #[test]
