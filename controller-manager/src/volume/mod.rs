@@ -9,6 +9,7 @@ mod ephemeral;
 mod expansion;
 mod full_store;
 mod hollow;
+mod live;
 mod local;
 mod orders;
 mod pattern;

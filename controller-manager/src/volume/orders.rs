@@ -5,6 +5,7 @@ use client::light::{Claim, Node, Volume};
 use client::local_volume::{self, PREFIX, Step};
 use local_volumes::{OFFERED_AT, SHARED_BY};
 
+use super::live;
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
@@ -52,7 +53,7 @@ impl Reconciler for Tidier {
 
     async fn reconcile(&self, api: &Session, node: &Node) -> Result<Requeue> {
         let claims = api.cache::<Claim>().list();
-        let changes: Vec<_> = local_volume::steps(&node.metadata)
+        let mut changes: Vec<_> = local_volume::steps(&node.metadata)
             .filter_map(|(name, step)| {
                 let volume = api.cache::<Volume>().find("", name);
                 if volume.as_deref().is_some_and(super::placement::is_awaited) {
@@ -73,6 +74,13 @@ impl Reconciler for Tidier {
                 (next != Some(step)).then_some((name, next))
             })
             .collect();
+        let is_unclaimed = |(name, step): &(&str, Option<Step>)| {
+            *step == Some(Step::Delete) && api.cache::<Volume>().find("", name).is_none()
+        };
+        if changes.iter().any(is_unclaimed) {
+            let claimed = live::claimed_names(api).await?;
+            changes.retain(|change| !(is_unclaimed(change) && claimed.contains(change.0)));
+        }
         if !changes.is_empty() {
             api.merge(node, local_volume::patch(&node.metadata, changes)).await?;
         }

@@ -3,7 +3,7 @@
 use client::light::{Node, Volume};
 use client::local_volume::{self, PREFIX, Step};
 
-use super::orders;
+use super::{live, orders};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session, versions};
@@ -35,6 +35,7 @@ impl Reconciler for Returner {
         if let Some(node) = node
             && Self::concerns(volume)
             && local_volume::bin(&node.metadata).is_some_and(|bin| bin.contains_key(volume.name()))
+            && live::is_wanted(api, volume.name()).await?
         {
             orders::is_done(api, &node, volume.name(), Step::Create).await?;
         }

@@ -12,6 +12,7 @@ use client::Delta;
 use client::light::{Claim, Volume};
 use client::local_volume::PREFIX;
 
+use super::live;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::kit::{Controller, Requeue, Session, Sweeper};
@@ -56,6 +57,12 @@ impl Sweeper for Collector {
         // Another cluster on the same disk may have the claim.
         for lent in local_volumes::users::lent(base::file::parent(&self.parent)).map_err(failed)? {
             unowned.remove(&lent.path);
+        }
+        unowned.retain(|path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none()));
+        if !unowned.is_empty() {
+            for name in live::claimed_names(api).await? {
+                unowned.remove(&self.parent.join(name));
+            }
         }
         for path in unowned {
             // The kernel refuses one that has content or is mounted.

@@ -13,4 +13,5 @@ mod namespace;
 mod node;
 mod publishing;
 mod replicas;
+mod stale_provisioner;
 mod storage;

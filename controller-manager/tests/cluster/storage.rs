@@ -7,7 +7,7 @@ use crate::harness::{Cluster, name};
 
 const CLAIMS: &str = "v1/persistentvolumeclaims";
 
-fn claim(name: &str) -> Value {
+pub fn claim(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
         "spec": {"accessModes": ["ReadWriteOnce"],
             "resources": {"requests": {"storage": "1Gi"}}}})
