@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use nix::errno::Errno;
-use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid, getppid, setsid};
 
@@ -47,7 +46,7 @@ pub fn coracle(binary: &Path, words: &[&str]) -> Command {
     command
 }
 
-/// Makes the kernel kill the command's process when the thread that starts it ends.
+/// Makes the kernel kill the command's process when the thread that starts it ends. Only Linux can.
 ///
 /// A child that outlived a killed command would keep its lock, or write its files, while the user repeats the command.
 pub fn tie(command: &mut Command) -> &mut Command {
@@ -58,7 +57,8 @@ pub fn tie(command: &mut Command) -> &mut Command {
 
 /// As [`tie`], from within a forked child. Fails if `parent` has already ended.
 pub fn end_with(parent: Pid) -> io::Result<()> {
-    set_pdeathsig(Signal::SIGKILL)?;
+    #[cfg(target_os = "linux")]
+    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     // A parent outside the child's PID namespace has no number there.
     let is_alive = [parent, Pid::from_raw(0)].contains(&getppid());
     if is_alive { Ok(()) } else { Err(Errno::ESRCH.into()) }
@@ -212,12 +212,13 @@ pub fn stop_pods_within(
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::process::ExitStatusExt;
-
     use super::*;
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn a_tied_child_is_killed_when_its_parent_ends() {
+        use std::os::unix::process::ExitStatusExt;
+
         let parent = std::thread::spawn(|| tie(Command::new("sleep").arg("60")).spawn());
         let mut child = parent.join().expect("a thread").expect("a child");
         assert_eq!(child.wait().expect("a status").signal(), Some(Signal::SIGKILL as i32));
