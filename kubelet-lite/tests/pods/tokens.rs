@@ -37,6 +37,8 @@ async fn a_token_is_replaced_before_it_expires_and_kept_if_that_fails() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_other_fault_of_a_running_pod_holds_its_token_back() {
     const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+    // A projected volume is a tmpfs.
+    tests::require_root();
     let runtime = Arc::new(Recorder::new());
     let cluster = Cluster::with(runtime.clone()).await;
     let mut kubelet = cluster.kubelet().await;
