@@ -10,15 +10,16 @@ use client::local_volume::PREFIX;
 
 use crate::error::Result;
 use crate::kit::Session;
+use crate::kit::dynamic::Item;
 use crate::objects::Light;
 
 /// The names that the provisioner gives to the volumes of all present claims.
 pub async fn claimed_names(api: &Session) -> Result<HashSet<String>> {
     let mut names = HashSet::new();
-    let note = |claim: Claim| {
-        names.insert(format!("{PREFIX}{}", claim.uid()));
+    let note = |claim: Item| {
+        names.extend(claim.metadata.uid.map(|uid| format!("{PREFIX}{uid}")));
     };
-    api.objects::<Claim>("").for_each(note).await?;
+    api.objects::<Claim>("").for_each_item(note).await?;
     Ok(names)
 }
 
@@ -26,4 +27,10 @@ pub async fn claimed_names(api: &Session) -> Result<HashSet<String>> {
 pub async fn is_wanted(api: &Session, volume: &str) -> Result<bool> {
     let present = api.live::<Volume>("", volume).await?;
     Ok(present.is_some_and(|it| !it.is_due_for_deletion()))
+}
+
+/// The present state of a PersistentVolume whose data is to go. `None` if it has been kept or deleted since.
+pub async fn due_for_deletion(api: &Session, cached: &Volume) -> Result<Option<Volume>> {
+    let present = api.live::<Volume>("", cached.name()).await?;
+    Ok(present.filter(|it| it.uid() == cached.uid() && it.is_due_for_deletion()))
 }

@@ -24,7 +24,7 @@ use super::disks::{self, PARAMETERS, PathConfig};
 use super::pattern::{self, PATH_PATTERN};
 use super::placement::{self, Placer};
 use super::plan::{DEFAULT_CLASS, is_default};
-use super::{CLASS, PROVISIONED_BY, PROVISIONER, expansion, hollow, orders};
+use super::{CLASS, PROVISIONED_BY, PROVISIONER, expansion, hollow, live, orders};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
@@ -423,9 +423,10 @@ impl Reconciler for Remover {
 
     async fn reconcile(&self, api: &Session, volume: &Volume) -> Result<Requeue> {
         if self.0.serves(volume.annotation(PROVISIONED_BY)) && volume.is_due_for_deletion() {
-            match self.remove(api, volume).await? {
+            let Some(present) = live::due_for_deletion(api, volume).await? else { return Ok(None) };
+            match self.remove(api, &present).await? {
                 Data::Awaited => return Ok(None),
-                Data::Gone if !volume.is_terminating() => api.delete(volume).await?,
+                Data::Gone if !present.is_terminating() => api.delete(&present).await?,
                 Data::Gone | Data::Stays => {}
             }
         }

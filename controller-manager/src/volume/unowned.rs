@@ -58,7 +58,7 @@ impl Sweeper for Collector {
         for lent in local_volumes::users::lent(base::file::parent(&self.parent)).map_err(failed)? {
             unowned.remove(&lent.path);
         }
-        unowned.retain(|path| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none()));
+        unowned.retain(|path| is_empty_directory(path));
         if !unowned.is_empty() {
             for name in live::claimed_names(api).await? {
                 unowned.remove(&self.parent.join(name));
@@ -72,6 +72,10 @@ impl Sweeper for Collector {
         }
         Ok(None)
     }
+}
+
+fn is_empty_directory(path: &Path) -> bool {
+    !path.is_symlink() && fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none())
 }
 
 fn directories(parent: &Path) -> io::Result<HashSet<PathBuf>> {

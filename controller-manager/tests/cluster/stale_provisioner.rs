@@ -8,7 +8,7 @@ use controller_manager::{Config, LocalVolumes};
 use kube::api::DeleteParams;
 use kube::{Client, ResourceExt};
 use objects::Identity;
-use objects::local_volume::BIN;
+use objects::local_volume::{BIN, PROVISIONER};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -179,4 +179,40 @@ async fn a_new_claim_keeps_its_directory_on_this_host() {
     let is_swept = || async { if left.exists() { Err(Value::Null) } else { Ok(()) } };
     cluster.eventually("the removal of the other directory", is_swept).await;
     assert!(claimed.exists());
+}
+
+/// Creates a volume of the provisioner's own host that is due for deletion, with a file in its directory.
+async fn create_released_volume(cluster: &Cluster, directory: &Path, name: &str) {
+    let path = directory.join(name);
+    std::fs::create_dir(&path).unwrap();
+    std::fs::write(path.join("file"), "data").unwrap();
+    let mut volume = bare("PersistentVolume", name);
+    volume["metadata"]["annotations"] = json!({"pv.kubernetes.io/provisioned-by": PROVISIONER});
+    volume["spec"] = json!({
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "1Gi"},
+        "claimRef": {"namespace": "default", "name": "gone", "uid": "gone"},
+        "hostPath": {"path": path},
+        "persistentVolumeReclaimPolicy": "Delete",
+    });
+    cluster.create(volume).await;
+    cluster.until(VOLUMES, name, "its release", |it| it["status"]["phase"] == "Released").await;
+}
+
+#[tokio::test]
+async fn a_volume_that_was_set_to_retain_keeps_its_data() {
+    let cluster = Cluster::start().await;
+    let directory = tempfile::tempdir().unwrap();
+    for name in ["pvc-kept", "pvc-left"] {
+        create_released_volume(&cluster, directory.path(), name).await;
+    }
+    let freeze = Freeze::now(&cluster, VOLUMES).await;
+    let retain = json!({"spec": {"persistentVolumeReclaimPolicy": "Retain"}});
+    cluster.merge(VOLUMES, "pvc-kept", retain).await;
+
+    let (mut requests, _running) = provision(&cluster, freeze, directory.path());
+    while requests.recv().await.unwrap() != "/api/v1/persistentvolumes/pvc-kept" {}
+    cluster.until(VOLUMES, "pvc-left", "the end of the other volume", Value::is_null).await;
+    assert!(!directory.path().join("pvc-left").exists());
+    assert!(directory.path().join("pvc-kept/file").exists());
 }
