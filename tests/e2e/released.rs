@@ -8,9 +8,11 @@ use std::time::UNIX_EPOCH;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{
-    Answer, Clock, Process, Shell, TestCluster, Up, built, coracle, eventually, free_ports,
-    isolate_network, kubectl, run, start_single_member,
+    Answer, Clock, Process, Shell, TestCluster, Up, as_nobody, built, coracle, eventually,
+    free_ports, give_to_nobody, isolate_network, kubectl, run, start_single_member,
 };
+
+use super::rootless::Installed;
 
 pub const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
 
@@ -277,6 +279,25 @@ fn plain_and_encrypted_backups_restore_their_objects_and_volumes() {
     }
     let images = run(&mut fixture.coracle("image list --data-dir=from-plain"), "").ok();
     assert!(images.contains("localhost/note"), "{images}");
+}
+
+#[test]
+fn a_user_without_subordinate_ids_gets_the_files_of_other_users() {
+    tests::require_user_namespaces();
+    let installed = Installed::new();
+    let home = tempfile::tempdir().expect("a directory");
+    fs::copy(format!("{RELEASED}/backup-043d426.tar.gz"), home.path().join("backup"))
+        .expect("copied");
+    give_to_nobody(home.path());
+    give_to_nobody(&home.path().join("backup"));
+
+    let mut restore = as_nobody(installed.binary());
+    restore.args(["restore", "--data-dir=data", "backup"]).env("HOME", home.path());
+    let answer = run(restore.current_dir(&home), "");
+    assert!(answer.stderr.contains("the owners of 1 of the backup's files"), "{}", answer.stderr);
+    answer.ok();
+    let file = home.path().join("data/volumes/pvc-dec83be6-1414-4ab0-a785-75b68df34d05/file");
+    assert_eq!(fs::read_to_string(file).expect("restored").trim(), "kept");
 }
 
 #[test]

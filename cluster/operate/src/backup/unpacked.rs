@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
-use kubelet_lite::volume::transfer::unpack_directory;
+use kubelet_lite::volume::transfer::Unpacker;
 use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
 use settings::{Record, cluster_file, key};
@@ -62,14 +62,13 @@ impl Unpacked {
         apart: &BTreeMap<String, Option<PathBuf>>,
     ) -> anyhow::Result<Self> {
         let mut archive = tar::Archive::new(stream);
-        archive.set_preserve_permissions(true);
-        archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());
+        let mut unpacker = Unpacker::default();
         let (mut entries, mut directories) = (archive.entries()?, Vec::new());
         let manifest = Manifest::first_of(&mut entries)?;
         let mut names = BTreeSet::new();
         let blobs = registry::blobs_path();
         for entry in entries {
-            let mut entry = entry?;
+            let entry = entry?;
             let path = entry.path()?.into_owned();
             names.extend(volume_at(&path).map(str::to_owned));
             let is_in = |name| path.starts_with(Path::new(DATA).join(name));
@@ -88,14 +87,21 @@ impl Unpacked {
             if entry.header().entry_type().is_dir() {
                 directories.push((entry, place));
             } else {
-                entry.unpack_in(place)?;
+                unpacker.unpack(entry, place)?;
             }
         }
         // After their content, because they may be read-only.
         for (directory, place) in directories.into_iter().rev() {
-            unpack_directory(directory, place)?;
+            unpacker.unpack(directory, place)?;
         }
         io::copy(archive.into_inner(), &mut io::sink())?;
+        if unpacker.lost_owners() > 0 {
+            eprintln!(
+                "warning: you lack the subordinate IDs for the owners of {} of the backup's files, so those are now \
+                 yours; to keep the owners, restore as root, or get the IDs as `coracle doctor` tells",
+                unpacker.lost_owners()
+            );
+        }
         Ok(Self { volumes: names, ..Self::new(manifest, root)? })
     }
 

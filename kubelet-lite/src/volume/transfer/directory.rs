@@ -3,15 +3,14 @@
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use base::file::{optional, parent, sync_directory};
 use client::local_volume::PREFIX;
 use local_volumes::Deed;
-use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 use serde::{Deserialize, Serialize};
 
-use super::{Archive, Owner, VOLUME, stream};
+use super::{Archive, Owner, Unpacker, VOLUME, stream};
 use crate::runtime::host::tree;
 use crate::runtime::host::untrusted::path_of;
 
@@ -105,35 +104,26 @@ impl Directory {
     }
 }
 
-/// Unpacks a directory's entry with its time of change, which `tar` restores only for files. Its content comes first.
-pub fn unpack_directory(mut entry: tar::Entry<'_, impl Read>, root: &Path) -> io::Result<()> {
-    if !entry.unpack_in(root)? {
-        return Ok(());
-    }
-    let mut path = root.to_owned();
-    path.extend(entry.path()?.components().filter(|part| matches!(part, Component::Normal(_))));
-    let time = Timespec { tv_sec: entry.header().mtime()?.cast_signed(), tv_nsec: 0 };
-    let times = Timestamps { last_access: time, last_modification: time };
-    Ok(utimensat(CWD, &path, &times, AtFlags::SYMLINK_NOFOLLOW)?)
-}
-
 /// Makes the directory [`VOLUME`] in `root` from a stream.
 pub fn unpack(input: &mut dyn Read, root: &Path) -> io::Result<()> {
     let (mut archive, mut directories) = (tar::Archive::new(input), Vec::new());
-    archive.set_preserve_permissions(true);
-    archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());
+    let mut unpacker = Unpacker::default();
     // First, so that no entry makes it a link.
     fs::create_dir(root.join(VOLUME))?;
-    stream::read(&mut archive, |mut entry| {
+    stream::read(&mut archive, |entry| {
         if entry.header().entry_type().is_dir() {
             directories.push(entry);
             return Ok(());
         }
-        entry.unpack_in(root).map(drop)
+        unpacker.unpack(entry, root)
     })?;
     // After their content, because they may be read-only.
     for directory in directories.into_iter().rev() {
-        unpack_directory(directory, root)?;
+        unpacker.unpack(directory, root)?;
+    }
+    if unpacker.lost_owners() > 0 {
+        let count = unpacker.lost_owners();
+        tracing::warn!(count, "restored files lost their owners, for lack of subordinate IDs");
     }
     tree::walk(root, |entry| match entry.metadata.is_symlink() {
         true => Ok(()),

@@ -13,7 +13,9 @@ mod directory;
 mod stream;
 #[cfg(test)]
 mod transfer_test;
+mod unpacker;
 
 pub use archive::{Archive, Owner};
-pub use directory::{Content, Directory, unpack, unpack_directory};
+pub use directory::{Content, Directory, unpack};
 pub use stream::{VOLUME, end, read};
+pub use unpacker::Unpacker;

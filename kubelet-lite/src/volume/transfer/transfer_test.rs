@@ -7,7 +7,8 @@ use std::path::Path;
 
 use tar::{EntryType, Header};
 
-use super::{Archive, Content, Directory, Owner};
+use super::{Archive, Content, Directory, Owner, Unpacker};
+use crate::runtime::host::user_namespace::Ids;
 
 fn volume(parent: &Path, name: &str) -> Directory {
     Directory::new(parent, name).expect("a volume's name")
@@ -55,6 +56,43 @@ fn links_in_volumes_stay_links() -> io::Result<()> {
 
     symlink(&from, parent.path().join("pvc-link"))?;
     assert_eq!(saved(parent.path(), "pvc-link").unwrap_err().kind(), ErrorKind::NotADirectory);
+    Ok(())
+}
+
+#[test]
+fn owners_are_kept_as_far_as_their_ids_exist() -> io::Result<()> {
+    tests::require_root();
+    // The type, the owner, group and mode in the stream, and those on the disk.
+    let table = [
+        (EntryType::Regular, (999, 998, 0o6755), (999, 998, 0o6755)),
+        (EntryType::Regular, (70_000, 998, 0o4755), (0, 998, 0o755)),
+        (EntryType::Regular, (999, 70_000, 0o640), (999, 0, 0o640)),
+        (EntryType::Directory, (999, 998, 0o2770), (999, 998, 0o2770)),
+        (EntryType::Symlink, (999, 998, 0o777), (999, 998, 0o777)),
+    ];
+    let ids = Ids::parse("0 1000 1\n1 100000 65536\n");
+    let mut unpacker = Unpacker::with_ids(ids.clone(), ids);
+    for (kind, (user, group, mode), wanted) in table {
+        let mut header = Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_uid(user);
+        header.set_gid(group);
+        header.set_mode(mode);
+        header.set_size(0);
+        header.set_mtime(1);
+        header.set_link_name("nowhere")?;
+        let mut stream = tar::Builder::new(Vec::new());
+        stream.append_data(&mut header, "entry", io::empty())?;
+        let bytes = stream.into_inner()?;
+
+        let root = tempfile::tempdir()?;
+        for entry in tar::Archive::new(&bytes[..]).entries()? {
+            unpacker.unpack(entry?, root.path())?;
+        }
+        let found = root.path().join("entry").symlink_metadata()?;
+        assert_eq!((found.uid(), found.gid(), found.mode() & 0o7777), wanted, "{kind:?}");
+    }
+    assert_eq!(unpacker.lost_owners(), 2);
     Ok(())
 }
 
