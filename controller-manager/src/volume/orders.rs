@@ -53,6 +53,8 @@ impl Reconciler for Tidier {
 
     async fn reconcile(&self, api: &Session, node: &Node) -> Result<Requeue> {
         let claims = api.cache::<Claim>().list();
+        // The volumes that are to go because the caches have neither their object nor their claim.
+        let mut unclaimed = Vec::new();
         let mut changes: Vec<_> = local_volume::steps(&node.metadata)
             .filter_map(|(name, step)| {
                 let volume = api.cache::<Volume>().find("", name);
@@ -71,15 +73,18 @@ impl Reconciler for Tidier {
                 }
                 let uid = name.strip_prefix(PREFIX);
                 let next = next(step, is_here, claims.iter().any(|one| Some(one.uid()) == uid));
-                (next != Some(step)).then_some((name, next))
+                if next == Some(step) {
+                    return None;
+                }
+                if next == Some(Step::Delete) && volume.is_none() {
+                    unclaimed.push(name);
+                }
+                Some((name, next))
             })
             .collect();
-        let is_unclaimed = |(name, step): &(&str, Option<Step>)| {
-            *step == Some(Step::Delete) && api.cache::<Volume>().find("", name).is_none()
-        };
-        if changes.iter().any(is_unclaimed) {
+        if !unclaimed.is_empty() {
             let claimed = live::claimed_names(api).await?;
-            changes.retain(|change| !(is_unclaimed(change) && claimed.contains(change.0)));
+            changes.retain(|(name, _)| !(unclaimed.contains(name) && claimed.contains(*name)));
         }
         if !changes.is_empty() {
             api.merge(node, local_volume::patch(&node.metadata, changes)).await?;
