@@ -67,6 +67,7 @@ fn owners_are_kept_as_far_as_their_ids_exist() -> io::Result<()> {
         (EntryType::Regular, (999, 998, 0o6755), (999, 998, 0o6755)),
         (EntryType::Regular, (70_000, 998, 0o4755), (0, 998, 0o755)),
         (EntryType::Regular, (999, 70_000, 0o640), (999, 0, 0o640)),
+        (EntryType::Continuous, (999, 998, 0o4755), (999, 998, 0o4755)),
         (EntryType::Directory, (999, 998, 0o2770), (999, 998, 0o2770)),
         (EntryType::Symlink, (999, 998, 0o777), (999, 998, 0o777)),
     ];

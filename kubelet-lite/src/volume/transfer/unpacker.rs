@@ -8,7 +8,7 @@ use std::os::unix::fs::{PermissionsExt, lchown};
 use std::path::{Component, Path};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
-use tar::{Entry, Header};
+use tar::{Entry, EntryType, Header};
 
 use crate::runtime::host::user_namespace::Ids;
 
@@ -46,9 +46,7 @@ impl Unpacker {
         let name = entry.path()?;
         let mut path = root.to_owned();
         path.extend(name.components().filter(|part| matches!(part, Component::Normal(_))));
-        // A hard link shares the attributes of its first name.
-        let has_attributes = kind.is_file() || kind.is_dir() || kind.is_symlink();
-        if !is_unpacked || !has_attributes || path == root {
+        if !is_unpacked || !has_attributes(kind) || path == root {
             return Ok(());
         }
         if self.is_root {
@@ -70,13 +68,26 @@ impl Unpacker {
         let is_kept = user.is_some() && group.is_some();
         self.lost_owners += u64::from(!is_kept);
         let mode = header.mode()?;
-        if header.entry_type().is_file() && mode & SET_ID_BITS != 0 {
+        let is_file = !matches!(header.entry_type(), EntryType::Directory | EntryType::Symlink);
+        if is_file && mode & SET_ID_BITS != 0 {
             // A change of owner clears these bits. With a lost owner, they would make the program run as root.
             let mode = if is_kept { mode } else { mode & !SET_ID_BITS };
             fs::set_permissions(path, Permissions::from_mode(mode))?;
         }
         Ok(())
     }
+}
+
+/// A hard link shares those of its first name, and an extension is no file. Unknown types become regular files.
+fn has_attributes(kind: EntryType) -> bool {
+    !matches!(
+        kind,
+        EntryType::Link
+            | EntryType::XGlobalHeader
+            | EntryType::XHeader
+            | EntryType::GNULongName
+            | EntryType::GNULongLink
+    )
 }
 
 /// `tar` restores the time of change for everything but directories.
