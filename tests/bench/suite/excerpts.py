@@ -103,6 +103,7 @@ EXCERPTS = {
             }
         }
     ),
+    "dns": Excerpt({"dns": {}}, ("CoreDNS", "coredns")),
     "envelope": Excerpt(
         {
             "envelope": {
