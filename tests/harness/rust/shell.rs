@@ -64,6 +64,10 @@ impl Shell {
 
 impl Drop for Shell {
     fn drop(&mut self) {
+        // `--all` knows only the clusters that have a name.
+        if self.data_dir.is_some() {
+            self.run("coracle rm --force");
+        }
         self.run("coracle rm --all");
     }
 }
