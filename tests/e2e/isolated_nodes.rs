@@ -243,6 +243,31 @@ fn nodes_are_isolated_without_root_and_end_with_a_killed_process() {
 }
 
 #[test]
+fn a_node_outlives_kills_of_its_process_right_after_each_start() {
+    let cluster = isolated(Up::containers(), &["--nodes=2"]).start();
+    let init = inits(&cluster).into_iter().find(|pid| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains(NODES[1]))
+    });
+    let init = init.expect("the worker runs");
+    let agent = || {
+        let children = fs::read_to_string(format!("/proc/{init}/task/{init}/children"));
+        let children = children.expect("the node has not ended");
+        let mut pids = children.split_whitespace().flat_map(str::parse::<i32>);
+        pids.find(|pid| {
+            let line = fs::read(format!("/proc/{pid}/cmdline"));
+            line.is_ok_and(|line| line.starts_with(b"coracle\0agent\0"))
+        })
+    };
+    let mut killed = None;
+    for _ in 0..3 {
+        let pid = until("a new agent", || agent().filter(|pid| Some(*pid) != killed).ok_or("none"));
+        kill(Pid::from_raw(pid), Signal::SIGKILL).expect("root may");
+        killed = Some(pid);
+    }
+    start_pod(&cluster, "web", NODES[1], &json!({}));
+}
+
+#[test]
 fn three_control_planes_go_on_without_any_one() {
     let mut cluster = isolated(Up::containers(), &["--nodes=3", "--control-planes=3"]).start();
     let write = |cluster: &Cluster, name: &str| {

@@ -22,6 +22,7 @@ use nix::unistd::{Pid, sethostname, setsid};
 use run_process::inside::HALTING;
 use serde::{Deserialize, Serialize};
 
+use super::crash_loop::CrashLoop;
 use super::root::{Root, cover_resolver};
 
 /// The hidden command of this process.
@@ -34,8 +35,6 @@ pub(super) const SOCKET: &str = "init.sock";
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Goes when the leftovers of the node's cluster are removed.
 const LINK: &str = "/sys/class/net/eth0";
-/// A command that ends sooner ends its node.
-const SHORTEST_RUN: Duration = Duration::from_secs(10);
 /// For the first process of a PID namespace, this means all others in it.
 const ALL_OTHERS: Pid = Pid::from_raw(-1);
 
@@ -186,6 +185,7 @@ fn obey(order: Order) {
 
 fn keep_running(mut command: NodeCommand) -> anyhow::Result<ExitCode> {
     let mut started = Instant::now();
+    let mut crash_loop = CrashLoop::default();
     loop {
         let status = match wait() {
             Err(Errno::EINTR) => continue,
@@ -197,7 +197,8 @@ fn keep_running(mut command: NodeCommand) -> anyhow::Result<ExitCode> {
         }
         if let Some(successor) = state.successor.take() {
             command = successor;
-        } else if started.elapsed() < SHORTEST_RUN || !state.is_kept {
+            crash_loop = CrashLoop::default();
+        } else if !state.is_kept || crash_loop.gives_up_after(started.elapsed()) {
             return Ok(match status {
                 WaitStatus::Exited(_, 0) => ExitCode::SUCCESS,
                 _ => ExitCode::FAILURE,

@@ -17,6 +17,7 @@ mod admission;
 pub mod cgroups;
 pub mod choice;
 mod control_planes;
+mod crash_loop;
 mod first_node;
 mod fleet;
 mod further;
