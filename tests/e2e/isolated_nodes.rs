@@ -68,6 +68,14 @@ fn inits(cluster: &Cluster) -> Vec<i32> {
     children.split_whitespace().flat_map(str::parse).collect()
 }
 
+/// The first process of the node with this name.
+fn init_of(cluster: &Cluster, node: &str) -> i32 {
+    let is_named = |pid: &i32| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains(node))
+    };
+    inits(cluster).into_iter().find(is_named).expect("the node runs")
+}
+
 /// The processes in the namespaces of the cluster's nodes, now and later.
 fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
     let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
@@ -187,10 +195,7 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     assert!(
         run(Command::new("tar").args(["-tf", &bundle]), "").ok().contains("coracle-worker2.log")
     );
-    let is_third = |pid: &&i32| {
-        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains(NODES[2]))
-    };
-    let init = *inits(&cluster).iter().find(is_third).expect("it runs");
+    let init = init_of(&cluster, NODES[2]);
     kill(Pid::from_raw(init), Signal::SIGKILL).expect("root may");
     eventually("a node that has ended", || {
         command(coracle(), &cluster, &["status"]).stdout.contains("Ended")
@@ -245,10 +250,7 @@ fn nodes_are_isolated_without_root_and_end_with_a_killed_process() {
 #[test]
 fn a_node_outlives_kills_of_its_process_right_after_each_start() {
     let cluster = isolated(Up::containers(), &["--nodes=2"]).start();
-    let init = inits(&cluster).into_iter().find(|pid| {
-        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains(NODES[1]))
-    });
-    let init = init.expect("the worker runs");
+    let init = init_of(&cluster, NODES[1]);
     let agent = || {
         let children = fs::read_to_string(format!("/proc/{init}/task/{init}/children"));
         let children = children.expect("the node has not ended");
