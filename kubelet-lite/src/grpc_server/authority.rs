@@ -8,6 +8,7 @@ use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
+use http_server::hpack::{AUTHORITY, literals};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::unix::OwnedReadHalf;
 use tokio_util::io::StreamReader;
@@ -18,10 +19,6 @@ const HEAD_BYTES: usize = 9;
 /// The protocol's default, which the server does not raise.
 const MAX_PAYLOAD_BYTES: usize = 16 << 10;
 const HEADERS: u8 = 1;
-/// Flags of fields before the headers. gRPC's clients use neither.
-const PADDED_OR_PRIORITY: u8 = 0x28;
-/// Index of the name `:authority` in HPACK's static table.
-const AUTHORITY: usize = 1;
 /// A string of one letter.
 const REPLACEMENT: [u8; 2] = [1, b'a'];
 
@@ -45,7 +42,6 @@ pub(super) fn replacing(socket: OwnedReadHalf) -> impl AsyncRead + Send + Unpin 
 
 fn replace(frame: &mut Vec<u8>) {
     if frame[3] == HEADERS
-        && frame[4] & PADDED_OR_PRIORITY == 0
         && let Some(value) = find(frame).filter(|value| value.len() >= REPLACEMENT.len())
     {
         frame.splice(value, REPLACEMENT);
@@ -54,52 +50,11 @@ fn replace(frame: &mut Vec<u8>) {
     }
 }
 
-/// The place of a literal authority in a frame of headers, with its length. See RFC 7541, section 6.
+/// The place of a literal authority in a frame of headers, with its length.
 fn find(frame: &[u8]) -> Option<Range<usize>> {
-    let mut at = HEAD_BYTES;
-    loop {
-        let (mask, is_literal) = match *frame.get(at)? {
-            0x80.. => (0x7f, false),
-            0x40..0x80 => (0x3f, true),
-            0x20..0x40 => (0x1f, false),
-            0..0x20 => (0x0f, true),
-        };
-        let index = integer(frame, &mut at, mask)?;
-        if !is_literal {
-            continue;
-        }
-        if index == 0 {
-            string(frame, &mut at)?;
-        }
-        let value = string(frame, &mut at)?;
-        if index == AUTHORITY {
-            return Some(value);
-        }
-    }
-}
-
-fn string(frame: &[u8], at: &mut usize) -> Option<Range<usize>> {
-    let start = *at;
-    let length = integer(frame, at, 0x7f)?;
-    *at += length;
-    (*at <= frame.len()).then_some(start..*at)
-}
-
-fn integer(frame: &[u8], at: &mut usize, mask: u8) -> Option<usize> {
-    let mut value = usize::from(frame.get(*at)? & mask);
-    *at += 1;
-    if value < usize::from(mask) {
-        return Some(value);
-    }
-    for shift in [0, 7, 14] {
-        let byte = *frame.get(*at)?;
-        *at += 1;
-        value += usize::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
+    let found =
+        literals(frame[4], &frame[HEAD_BYTES..]).find(|literal| literal.name == AUTHORITY)?;
+    Some(HEAD_BYTES + found.string.start..HEAD_BYTES + found.string.end)
 }
 
 #[cfg(test)]

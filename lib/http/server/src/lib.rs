@@ -21,6 +21,7 @@ mod activity;
 pub mod budget;
 mod connection;
 mod heads;
+pub mod hpack;
 mod limits;
 mod listener;
 mod log_limit;

@@ -19,13 +19,13 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
 
+use crate::hpack::{AUTHORITY, literals};
+
 /// The HTTP/2 connection preface.
 pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEAD: usize = 9;
 const HEADERS: u8 = 1;
 
-/// HPACK representations of a literal with the name `:authority`, entry 1 of its static table.
-const LITERALS: [u8; 3] = [0x41, 0x01, 0x11];
 /// `http://` in HPACK's Huffman code: 41 bits. The last bit is in the next character's byte.
 const CODED: [u8; 5] = [0x9d, 0x29, 0xae, 0xe3, 0x0c];
 /// `httpB--` in the same code, with equal code lengths.
@@ -134,9 +134,10 @@ struct Repair {
     /// Bytes of the preface that came.
     preface: usize,
     head: Vec<u8>,
-    /// Bytes left of the current frame, and true if it is the first request's.
+    /// Bytes left of the current frame.
     left: usize,
-    is_request: bool,
+    /// The flags of the current frame, if it is the first request's.
+    request_flags: Option<u8>,
 }
 
 impl Repair {
@@ -153,13 +154,11 @@ impl Repair {
             } else if self.left > 0 {
                 let part = self.left.min(bytes.len());
                 let (frame, rest) = bytes.split_at_mut(part);
-                if self.is_request {
-                    repair(frame);
-                }
-                self.left -= part;
-                if self.is_request && self.left == 0 {
+                if let Some(flags) = self.request_flags {
+                    repair(flags, frame);
                     return RepairState::Done;
                 }
+                self.left -= part;
                 bytes = rest;
             } else {
                 self.head.push(bytes[0]);
@@ -169,7 +168,7 @@ impl Repair {
                     self.left = usize::from(head[0]) << 16
                         | usize::from(head[1]) << 8
                         | usize::from(head[2]);
-                    self.is_request = head[3] == HEADERS;
+                    self.request_flags = (head[3] == HEADERS).then_some(head[4]);
                 }
             }
         }
@@ -178,21 +177,19 @@ impl Repair {
 }
 
 /// Overwrites the scheme in a request's `:authority`, if it has one.
-fn repair(frame: &mut [u8]) {
-    for at in 0..frame.len().saturating_sub(2 + PLAIN.len()) {
-        if !LITERALS.contains(&frame[at]) {
-            continue;
-        }
-        let (length, value) = (frame[at + 1], &mut frame[at + 2..]);
-        let is_coded = length & 0x80 != 0;
-        if is_coded && value.starts_with(&CODED) && value[CODED.len()] & 0x80 == 0 {
-            value[..CODED.len()].copy_from_slice(&CODED_REPAIR);
-        } else if !is_coded && value.starts_with(PLAIN) {
-            value[..PLAIN.len()].copy_from_slice(PLAIN_REPAIR);
-        } else {
-            continue;
-        }
+fn repair(flags: u8, payload: &mut [u8]) {
+    let Some(authority) = literals(flags, payload).find(|literal| literal.name == AUTHORITY) else {
         return;
+    };
+    let value = &mut payload[authority.value];
+    if !authority.is_huffman_coded {
+        if value.starts_with(PLAIN) {
+            value[..PLAIN.len()].copy_from_slice(PLAIN_REPAIR);
+        }
+    } else if value.starts_with(&CODED)
+        && value.get(CODED.len()).is_some_and(|next| next & 0x80 == 0)
+    {
+        value[..CODED.len()].copy_from_slice(&CODED_REPAIR);
     }
 }
 

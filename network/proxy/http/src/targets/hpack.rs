@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-/// `:method`, `:scheme`, `:authority`, `:protocol`, `:path`, and two changes of the table's size.
-const MAX_LEADING_FIELDS: usize = 7;
-/// The first bytes of a literal `:path` that is not indexed.
-const UNINDEXED_PATHS: [u8; 4] = [0x04, 0x05, 0x14, 0x15];
+use http_server::hpack::{PATHS, literals};
+
+/// `:method`, `:scheme`, `:authority`, `:protocol` and `:path` come before all other headers.
+const MAX_PSEUDO_HEADERS: usize = 5;
 /// The printable part of the Huffman code, by length in bits. The code is canonical, so the order gives the bits.
 const SYMBOLS: [(u32, &[u8]); 11] = [
     (5, b"012aceiost"),
@@ -21,33 +21,13 @@ const SYMBOLS: [(u32, &[u8]); 11] = [
     (19, b"\\"),
 ];
 
-/// The place and the text of the path's string, in the block that begins at `start`.
-pub fn unindexed_path(bytes: &[u8], start: usize) -> Option<(Range<usize>, Vec<u8>)> {
-    let mut reader = Reader { bytes, at: start };
-    for _ in 0..MAX_LEADING_FIELDS {
-        let first = *bytes.get(reader.at)?;
-        let (mask, is_literal) = match first {
-            0x80..=0xff => (0x7f, false),
-            0x40..=0x7f => (0x3f, true),
-            0x20..=0x3f => (0x1f, false),
-            0x00..=0x1f => (0x0f, true),
-        };
-        let index = reader.integer(mask)?;
-        if !is_literal {
-            continue;
-        }
-        if index == 0 {
-            reader.string()?; // The name.
-        }
-        let value_start = reader.at;
-        let value = reader.string()?;
-        if UNINDEXED_PATHS.contains(&first) {
-            let is_coded = bytes[value_start] & 0x80 != 0;
-            let text = if is_coded { decode(value)? } else { value.to_vec() };
-            return Some((value_start..reader.at, text));
-        }
-    }
-    None
+/// The place and the text of the path's string, in the payload of a HEADERS frame with these flags.
+pub fn unindexed_path(flags: u8, payload: &[u8]) -> Option<(Range<usize>, Vec<u8>)> {
+    let mut leading = literals(flags, payload).take(MAX_PSEUDO_HEADERS);
+    let path = leading.find(|literal| PATHS.contains(&literal.name) && !literal.is_indexed)?;
+    let value = &payload[path.value];
+    let text = if path.is_huffman_coded { decode(value)? } else { value.to_vec() };
+    Some((path.string, text))
 }
 
 /// Encodes a string without compression.
@@ -62,39 +42,6 @@ pub fn literal(text: &[u8]) -> Vec<u8> {
     }
     bytes.extend_from_slice(text);
     bytes
-}
-
-struct Reader<'a> {
-    bytes: &'a [u8],
-    at: usize,
-}
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        let taken = self.bytes.get(self.at..self.at + length)?;
-        self.at += length;
-        Some(taken)
-    }
-
-    fn integer(&mut self, mask: u8) -> Option<usize> {
-        let mut value = usize::from(self.take(1)?[0] & mask);
-        if value < usize::from(mask) {
-            return Some(value);
-        }
-        for shift in [0, 7, 14] {
-            let byte = self.take(1)?[0];
-            value += usize::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(value);
-            }
-        }
-        None
-    }
-
-    fn string(&mut self) -> Option<&'a [u8]> {
-        let length = self.integer(0x7f)?;
-        self.take(length)
-    }
 }
 
 /// `None` if the text is malformed, or has a symbol beyond [`SYMBOLS`].

@@ -10,9 +10,6 @@ const HEAD_BYTES: usize = 9;
 /// The payload that every server accepts.
 const MAX_PAYLOAD_BYTES: usize = 16 << 10;
 const HEADERS: u8 = 1;
-const PADDED: u8 = 0x08;
-const PRIORITY: u8 = 0x20;
-const PRIORITY_BYTES: usize = 5;
 
 #[derive(Default)]
 pub struct Frames {
@@ -47,11 +44,7 @@ impl Frames {
 
 /// The new payload of a HEADERS frame, if its target needs a change.
 fn escape(flags: u8, payload: &[u8]) -> Option<Vec<u8>> {
-    if flags & PADDED != 0 {
-        return None;
-    }
-    let start = if flags & PRIORITY == 0 { 0 } else { PRIORITY_BYTES };
-    let (range, path) = hpack::unindexed_path(payload, start)?;
+    let (range, path) = hpack::unindexed_path(flags, payload)?;
     let mut target = Target::default();
     let mut escaped = Piece::new(&path);
     for (index, byte) in path.iter().enumerate() {
