@@ -14,6 +14,7 @@ pub struct Scanner {
     /// Bytes of a body that come before the next line.
     skipped: usize,
     line: Vec<u8>,
+    is_past_method: bool,
     target: Target,
 }
 
@@ -61,10 +62,11 @@ impl Scanner {
         let end = memchr::memchr(b'\n', &bytes[at..]);
         let part = &bytes[at..end.map_or(bytes.len(), |end| at + end + 1)];
         if matches!(self.state, State::RequestLine) {
-            let mut is_past_method = self.line.contains(&b' ');
             for (index, byte) in (at..).zip(part) {
-                is_past_method |= *byte == b' ';
-                if is_past_method && let Some(escaped) = self.target.escape(*byte) {
+                self.is_past_method |= *byte == b' ';
+                if self.is_past_method
+                    && let Some(escaped) = self.target.escape(*byte)
+                {
                     piece.replace(index..index + 1, escaped);
                 }
             }
@@ -74,6 +76,7 @@ impl Scanner {
         if end.is_some() {
             self.state = self.after_line().unwrap_or(State::Opaque);
             self.line.clear();
+            self.is_past_method = false;
             self.target = Target::default();
         }
         part.len()
