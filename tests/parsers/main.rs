@@ -6,8 +6,12 @@ mod targets;
 
 // The targets name these through the crate's root, where `tests/fuzz` has their source files instead.
 use dns::{corefile, wire};
+use http_server::{Socket, hpack};
 use kubelet_lite::{receive_spdy, runtime};
 use pod_network::{bgp_message, bgp_update};
+use proxy_http::front::protocol as proxy_protocol;
+use proxy_http::targets::escaping;
+use proxy_http::{host, path};
 use resources::{apply, json_path};
 
 use std::panic::catch_unwind;
@@ -49,10 +53,18 @@ targets! {
     cel: 500,
     corefile: 500,
     dns: 500,
+    egress_packets: 2000,
+    gzip_symbols: 500,
+    http1_targets: 2000,
+    http2_authority: 1000,
+    http2_heads: 1000,
+    http2_targets: 1000,
     image_archive: 100,
     jsonpath: 500,
     patches: 500,
     protobuf: 500,
+    proxy_protocol: 2000,
+    request_urls: 2000,
     selectors: 500,
     spdy: 300,
     yaml: 300,
