@@ -1,21 +1,18 @@
 //! The handlers that this crate adds to the chain.
 
-use std::sync::Arc;
-
 use apiserver_core::api_service::Remote;
 use apiserver_core::auxiliary::AuxiliaryHandlers;
 use apiserver_core::call::Call;
 use apiserver_core::registry::Kind;
-use apiserver_core::request::{Query, ResourcePath};
+use apiserver_core::request::ResourcePath;
 use apiserver_core::response::Reply;
 use apiserver_core::state::State;
 use axum::body::Body;
 use base::task::BoxFuture;
-use http::request::Parts;
 use http::{Method, Request, Uri};
 use objects::Identity;
 
-use crate::{aggregation, connect, history, logs, nonresource, resource_metrics};
+use crate::{aggregation, connect, history, logs, resource_metrics};
 
 pub struct Handlers;
 
@@ -55,15 +52,5 @@ impl AuxiliaryHandlers for Handlers {
 
     fn history<'a>(&self, call: &'a Call, warnings: &'a mut Vec<String>) -> BoxFuture<'a, Reply> {
         Box::pin(history::serve(call, warnings))
-    }
-
-    fn nonresource<'a>(
-        &self,
-        state: &'a Arc<State>,
-        parts: &'a Parts,
-        path: &'a str,
-        query: &'a Query,
-    ) -> BoxFuture<'a, Reply> {
-        Box::pin(nonresource::serve(state, parts, path, query))
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! TLS listener ─┐
-//!               ├─► chain ─► rest ─┬─► registry ──► store (one txn per write)
-//! in process  ──┘                  └─► cache ◄──── store (one watch for everything)
+//!               ├─► chain ─► routes ─► rest ─┬─► registry ──► store (one txn per write)
+//! in process  ──┘                            └─► cache ◄──── store (one watch for everything)
 //! ```
 //!
 //! [`ApiServer::router`] is the whole API as a tower service: the listener puts it behind TLS, the
@@ -14,7 +14,7 @@
 //!
 //! | crate | contents |
 //! |---|---|
-//! | `apiserver` | The start, background work, encryption keys, admission webhooks and policies, and the requests of `handlers` |
+//! | `apiserver` | The start, background work, encryption keys, admission webhooks and policies, `routes`, and the requests of `handlers` |
 //! | `apiserver-core` | The path of an ordinary get, list, watch or write; the only one that is optimized for speed |
 //! | `apiserver-external` | Configuration files, OIDC providers, and clients of other servers |
 //!
@@ -39,6 +39,7 @@ mod logs;
 mod nonresource;
 mod openapi;
 mod resource_metrics;
+mod routes;
 mod server;
 mod version;
 

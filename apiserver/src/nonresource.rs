@@ -1,27 +1,24 @@
-//! Non-resource paths: health, metrics, version, discovery, OpenAPI.
+//! Handlers of the routes without a resource: version, metrics, discovery, OpenAPI and the issuer of tokens.
 
-use std::sync::Arc;
-
+use apiserver_core::chain::ApiRequest;
 use apiserver_core::negotiation::{MediaType, encode_as};
-use apiserver_core::request::Query;
-use apiserver_core::response::{Reply, json_response, page_not_found, typed_response};
-use apiserver_core::state::State;
+use apiserver_core::response::{json_response, page_not_found, status_response, typed_response};
 use apiserver_core::tokens;
 use axum::body::Body;
 use base::order::Order;
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
 use http::request::Parts;
-use http::{HeaderValue, Method, Response};
+use http::{HeaderValue, Response};
 use resources::Status;
 use serde_json::{Value, json};
 
 use crate::discovery::Found;
-use crate::{documents, health, openapi, version};
+use crate::{documents, openapi, version};
 
 /// Paths listed at `/` besides discovery.
-const PATHS: [&str; 13] = [
-    CONFIGURATION_PATH,
+pub const PATHS: [&str; 13] = [
+    "/.well-known/openid-configuration",
     "/healthz",
     "/healthz/etcd",
     "/healthz/ping",
@@ -36,58 +33,29 @@ const PATHS: [&str; 13] = [
     "/version",
 ];
 
-/// OpenID Connect discovery, for services that verify tokens of service accounts.
-const CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
-
-pub async fn serve(state: &Arc<State>, parts: &Parts, path: &str, query: &Query) -> Reply {
-    if !matches!(parts.method, Method::GET | Method::HEAD) {
-        return Err(Status::method_not_allowed());
-    }
-    let trimmed = match path.trim_end_matches('/') {
-        "" => "/",
-        trimmed => trimmed,
-    };
-    if let Some(response) = health::serve(state, trimmed, query).await {
-        return Ok(response);
-    }
-    match trimmed {
-        "/" => Ok(root(state)),
-        "/version" => Ok(json_response(200, Bytes::from(version::document().to_string()))),
-        "/metrics" => Ok(metrics(state).await),
-        "/metrics/slis" => Ok(Box::pin(health::slis(state)).await),
-        CONFIGURATION_PATH => {
-            let address = state.registry.served().address().to_owned();
-            let document = tokens::configuration(
-                &state.token_keys.current(),
-                &state.gate.authentication.issuer,
-                &address,
-            );
-            Ok(issuer_document(&document, "application/json"))
-        }
-        tokens::KEY_SET_PATH => {
-            let document = tokens::key_set(&state.token_keys.current());
-            Ok(issuer_document(&document, "application/jwk-set+json"))
-        }
-        "/openapi/v2" => openapi_v2(state, parts),
-        "/openapi/v3" => {
-            Ok(json_response(200, documents::openapi(&state.registry.served()).index()))
-        }
-        _ => {
-            if let Some(document) = trimmed.strip_prefix("/openapi/v3/") {
-                return openapi_v3(state, parts, document, query);
-            }
-            discovery(state, parts, trimmed).await
-        }
-    }
-}
-
-fn root(state: &State) -> Response<Body> {
-    let served = state.registry.served();
+pub async fn index(request: ApiRequest) -> Response<Body> {
+    let served = request.state.registry.served();
     let mut paths = documents::discovery(&served).paths();
     paths.extend(PATHS);
     paths.order();
     paths.dedup();
     json_response(200, Bytes::from(json!({ "paths": paths }).to_string()))
+}
+
+pub async fn version(_: ApiRequest) -> Response<Body> {
+    json_response(200, Bytes::from(version::document().to_string()))
+}
+
+/// OpenID Connect discovery, for services that verify tokens of service accounts.
+pub async fn issuer_configuration(ApiRequest { state, .. }: ApiRequest) -> Response<Body> {
+    let address = state.registry.served().address().to_owned();
+    let issuer = &state.gate.authentication.issuer;
+    let document = tokens::configuration(&state.token_keys.current(), issuer, &address);
+    issuer_document(&document, "application/json")
+}
+
+pub async fn issuer_keys(ApiRequest { state, .. }: ApiRequest) -> Response<Body> {
+    issuer_document(&tokens::key_set(&state.token_keys.current()), "application/jwk-set+json")
 }
 
 /// Keys change seldom, and a verifier keeps them for an hour.
@@ -97,34 +65,42 @@ fn issuer_document(document: &Value, content_type: &'static str) -> Response<Bod
     response
 }
 
-async fn metrics(state: &State) -> Response<Body> {
-    let history = Box::pin(crate::history::metrics(&state.journal)).await;
+pub async fn metrics(ApiRequest { state, .. }: ApiRequest) -> Response<Body> {
+    let history = crate::history::metrics(&state.journal).await;
     let text = state.metrics.render(&state.registry) + &history;
     let flows = state.gate.flow_control.as_ref().map(|control| control.metrics());
     let parts = apiserver_core::parts::metrics(&(state.parts)());
     typed_response(200, base::metrics::CONTENT_TYPE, text + &flows.unwrap_or_default() + &parts)
 }
 
-fn openapi_v3(state: &State, parts: &Parts, path: &str, query: &Query) -> Reply {
+pub async fn openapi_index(ApiRequest { state, .. }: ApiRequest) -> Response<Body> {
+    json_response(200, documents::openapi(&state.registry.served()).index())
+}
+
+pub async fn openapi_v3(ApiRequest { state, query, parts }: ApiRequest) -> Response<Body> {
     let served = state.registry.served();
-    let Some(document) = documents::openapi(&served).v3(path, accept(parts)) else {
-        return Ok(page_not_found().map(|_| Body::empty()));
+    let path = parts.uri.path().strip_prefix("/openapi/v3/").unwrap_or_default();
+    let document = match documents::openapi(&served).v3(path, accept(&parts)) {
+        Some(Ok(document)) => document,
+        Some(Err(status)) => return status_response(&status),
+        None => return page_not_found().map(|_| Body::empty()),
     };
-    let document = document?;
     let is_current = query.get("hash") == Some(document.hash);
-    let mut response = openapi_document(parts, document);
+    let mut response = openapi_document(&parts, document);
     // Content at a URL with its hash never changes.
     if is_current {
         let forever = HeaderValue::from_static("public, immutable");
         response.headers_mut().insert(CACHE_CONTROL, forever);
     }
-    Ok(response)
+    response
 }
 
-fn openapi_v2(state: &State, parts: &Parts) -> Reply {
+pub async fn openapi_v2(ApiRequest { state, parts, .. }: ApiRequest) -> Response<Body> {
     let served = state.registry.served();
-    let document = documents::openapi(&served).v2(accept(parts))?;
-    Ok(openapi_document(parts, document))
+    match documents::openapi(&served).v2(accept(&parts)) {
+        Ok(document) => openapi_document(&parts, document),
+        Err(status) => status_response(&status),
+    }
 }
 
 fn openapi_document(parts: &Parts, document: openapi::Served<'_>) -> Response<Body> {
@@ -163,17 +139,18 @@ fn tagged(known: bool, etag: &str, content_type: &'static str, body: Bytes) -> R
     response
 }
 
-async fn discovery(state: &State, parts: &Parts, path: &str) -> Reply {
+pub async fn discovery(ApiRequest { state, parts, .. }: ApiRequest) -> Response<Body> {
     let served = state.registry.served();
-    let (document, media_type) = match documents::discovery(&served).find(path, accept(parts)) {
+    let found = documents::discovery(&served).find(parts.uri.path(), accept(&parts));
+    let (document, media_type) = match found {
         Found::Document(document, media_type) => (document, media_type),
         Found::NotAcceptable => {
-            return Err(Status::not_acceptable(&MediaType::ALL.map(MediaType::name)));
+            return status_response(&Status::not_acceptable(&MediaType::ALL.map(MediaType::name)));
         }
-        Found::NoSuchPath => return Ok(page_not_found()),
+        Found::NoSuchPath => return page_not_found(),
     };
     let etag = etag(&document.hash, media_type.name());
-    let known = is_known(parts, &etag);
+    let known = is_known(&parts, &etag);
     let json = tagged(known, &etag, MediaType::Json.name(), document.body.clone());
     let mut response = if known { json } else { encode_as(media_type, json).await };
     // The aggregated forms name themselves in the media type, as asked for. So does a 304, whose
@@ -183,7 +160,7 @@ async fn discovery(state: &State, parts: &Parts, path: &str) -> Reply {
     if is_document && let Ok(content_type) = HeaderValue::from_str(&content_type) {
         response.headers_mut().insert(CONTENT_TYPE, content_type);
     }
-    Ok(response)
+    response
 }
 
 #[cfg(test)]

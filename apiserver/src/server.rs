@@ -36,6 +36,7 @@ use crate::encryption::{
     ChangeError, Encrypted, Encryption, Rotation, Servers, find_undecryptable,
 };
 use crate::handlers::Handlers;
+use crate::routes::routes;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -63,6 +64,7 @@ pub enum Error {
 /// [`ApiServer::serve`] runs. Dropping it ends its background tasks and all watches.
 pub struct ApiServer {
     state: Arc<State>,
+    router: Router,
     tasks: Background,
     peers: Peers,
     encryption: Option<Arc<Encryption>>,
@@ -170,7 +172,8 @@ impl ApiServer {
         };
         let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
         let encryption = encrypted.map(|layer| layer.encryption);
-        let server = Self { state, tasks, peers, encryption };
+        let router = chain::around(routes(), state.clone());
+        let server = Self { state, router, tasks, peers, encryption };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
         let writes = StartWrites {
             peers: server.peers.clone(),
@@ -248,16 +251,12 @@ impl ApiServer {
     /// The whole API as a service. The client is the `objects::Identity` in the request's extensions;
     /// without one it is `system:anonymous`.
     pub fn router(&self) -> Router {
-        chain::router(self.state.clone())
+        self.router.clone()
     }
 
     /// As [`ApiServer::router`], with the controls of a test cluster below `/coracle/`, for administrators only.
     pub fn router_with_controls(&self, controls: Router) -> Router {
-        let state = self.state.clone();
-        let guarded = move |request: Request<Body>| {
-            for_administrators(state.clone(), controls.clone(), request)
-        };
-        self.router().route("/coracle/{*control}", axum::routing::any(guarded))
+        self.router().route("/coracle/{*control}", for_administrators(controls, self.state.clone()))
     }
 
     /// Applies the audit policy to the requests that `router` answers itself: those for which `recorded`

@@ -1,18 +1,17 @@
-//! Requests that are no get, list, watch or write of objects. The chain recognizes them here, and the crate
-//! `apiserver` answers them.
+//! Requests for resources that are no get, list, watch or write of objects. The chain recognizes them here, and the
+//! crate `apiserver` answers them.
 
 use std::sync::Arc;
 
 use axum::body::Body;
 use base::task::BoxFuture;
-use http::request::Parts;
 use http::{Method, Request, Uri};
 use objects::Identity;
 
 use crate::api_service::{Remote, own_metrics};
 use crate::call::Call;
 use crate::registry::{Kind, Registry};
-use crate::request::{Path, Query, ResourcePath};
+use crate::request::{Path, ResourcePath};
 use crate::response::Reply;
 use crate::state::State;
 
@@ -55,15 +54,6 @@ pub trait AuxiliaryHandlers: Send + Sync {
 
     /// The resources of [`HISTORY_GROUP`].
     fn history<'a>(&self, call: &'a Call, warnings: &'a mut Vec<String>) -> BoxFuture<'a, Reply>;
-
-    /// Discovery, OpenAPI, health checks, metrics and all other paths without a resource.
-    fn nonresource<'a>(
-        &self,
-        state: &'a Arc<State>,
-        parts: &'a Parts,
-        path: &'a str,
-        query: &'a Query,
-    ) -> BoxFuture<'a, Reply>;
 }
 
 /// True for a request whose body and response are relayed as they are, without a time limit.

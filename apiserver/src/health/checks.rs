@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use apiserver_core::request::Query;
-use apiserver_core::response::{PLAIN_TEXT, typed_response};
+use apiserver_core::chain::ApiRequest;
+use apiserver_core::response::{PLAIN_TEXT, page_not_found, typed_response};
 use apiserver_core::state::State;
 use axum::body::Body;
 use http::{HeaderValue, Response};
@@ -28,38 +28,39 @@ struct Outcome {
     result: Result<(), String>,
 }
 
-/// Serves a health path; `None` if there is no such check.
-pub async fn serve(state: &State, path: &str, query: &Query) -> Option<Response<Body>> {
-    let mut segments = path.trim_matches('/').splitn(2, '/');
-    let endpoint = segments.next()?;
-    if !matches!(endpoint, "healthz" | "livez" | "readyz") {
-        return None;
-    }
-    let mut outcomes = outcomes(state, endpoint).await;
-    if let Some(one) = segments.next() {
-        let outcome = outcomes.into_iter().find(|outcome| outcome.name == one)?;
-        return Some(match outcome.result {
-            Ok(()) => text(200, "ok".to_owned()),
-            Err(error) => text(500, format!("internal server error: {error}\n")),
-        });
-    }
+/// Serves `/healthz`, `/livez` or `/readyz`: all checks of that endpoint.
+pub async fn endpoint(ApiRequest { state, query, parts }: ApiRequest) -> Response<Body> {
+    let endpoint = parts.uri.path().trim_start_matches('/');
+    let mut outcomes = outcomes(&state, endpoint).await;
     let excluded: Vec<&str> = query.all("exclude").collect();
     outcomes.retain(|outcome| !excluded.contains(&outcome.name.as_str()));
-    record(state, endpoint, &outcomes);
+    record(&state, endpoint, &outcomes);
     let failed = outcomes.iter().any(|outcome| outcome.result.is_err());
-    Some(match (failed, query.has("verbose")) {
+    match (failed, query.has("verbose")) {
         (false, false) => text(200, "ok".to_owned()),
         (false, true) => text(200, report(endpoint, &outcomes, "passed")),
         (true, _) => text(500, report(endpoint, &outcomes, "failed")),
-    })
+    }
+}
+
+/// Serves one check of an endpoint, such as `/healthz/etcd`.
+pub async fn check(ApiRequest { state, parts, .. }: ApiRequest) -> Response<Body> {
+    let path = parts.uri.path().trim_start_matches('/');
+    let (endpoint, name) = path.split_once('/').unwrap_or_default();
+    let outcome = outcomes(&state, endpoint).await.into_iter().find(|outcome| outcome.name == name);
+    match outcome.map(|outcome| outcome.result) {
+        Some(Ok(())) => text(200, "ok".to_owned()),
+        Some(Err(error)) => text(500, format!("internal server error: {error}\n")),
+        None => page_not_found(),
+    }
 }
 
 /// Serves `/metrics/slis`. A scrape runs the checks of liveness and readiness itself: no kubelet probes
 /// this server, so their results would be old or missing.
-pub async fn slis(state: &State) -> Response<Body> {
-    let (live, ready) = tokio::join!(outcomes(state, "livez"), outcomes(state, "readyz"));
-    record(state, "livez", &live);
-    record(state, "readyz", &ready);
+pub async fn slis(ApiRequest { state, .. }: ApiRequest) -> Response<Body> {
+    let (live, ready) = tokio::join!(outcomes(&state, "livez"), outcomes(&state, "readyz"));
+    record(&state, "livez", &live);
+    record(&state, "readyz", &ready);
     typed_response(200, base::metrics::CONTENT_TYPE, state.metrics.slis.page())
 }
 

@@ -2,4 +2,4 @@
 
 mod checks;
 
-pub use checks::{serve, slis};
+pub use checks::{check, endpoint, slis};

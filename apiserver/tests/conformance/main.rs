@@ -32,6 +32,7 @@ mod network_view;
 mod protobuf;
 mod resources;
 mod reviews;
+mod routes;
 mod security;
 mod services;
 mod stored_by_others;

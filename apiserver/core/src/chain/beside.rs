@@ -11,7 +11,7 @@ use http::{HeaderValue, Request, Response, Uri};
 use objects::Identity;
 use tower::ServiceExt;
 
-use super::handle::AUDIT_ID;
+use super::reception::AUDIT_ID;
 use crate::audit::Record;
 use crate::request::{Head, Path, Query, target, verb};
 use crate::state::State;

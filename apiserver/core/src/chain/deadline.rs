@@ -4,8 +4,37 @@ use std::time::Duration;
 
 use resources::Status;
 
+use super::intercepted;
+use super::stages::Authorized;
+use super::step::Next;
+use crate::metrics::{End, note_end};
+use crate::request::Path;
+use crate::response::{Reply, status_response, warnings};
+
+/// Answers 504 if the rest takes too long, and adds the handler's warnings to either answer.
+pub async fn limit_time(request: Authorized, next: Next<Authorized>) -> Reply {
+    let info = request.0.received.info.clone();
+    let limit = deadline(request.0.received.query.get("timeout"), info.state.request_timeout)?;
+    let may_be_held = matches!(info.path, Path::Resource(_)) && !info.is_connect();
+    if may_be_held && info.state.interception.get().is_some() {
+        Box::pin(intercepted::admit(&info.state)).await;
+    }
+    let mut response = if request.0.received.is_long_running {
+        next.run(request).await
+    } else {
+        tokio::time::timeout(limit, next.run(request)).await.unwrap_or_else(|_| {
+            note_end(End::Terminated);
+            status_response(&Status::request_timeout())
+        })
+    };
+    if let Some(texts) = info.warnings.get() {
+        warnings::add(response.headers_mut(), texts);
+    }
+    Ok(response)
+}
+
 /// The request's time limit. Absent, empty and zero mean the server's.
-pub fn deadline(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
+fn deadline(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
     let Some(asked) = asked else { return Ok(limit) };
     let asked = base::duration::parse(asked)
         .map_err(|_| Status::bad_request("invalid timeout specified in the request URL"))?;

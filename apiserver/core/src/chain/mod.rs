@@ -1,18 +1,23 @@
-//! The handler chain: the steps of every request around its handler.
+//! The handler chain: the tower middleware around every route of the API.
 //!
-//! panic → request info → authentication → audit → impersonation → flow control → authorization → body
-//! limit → time limit → handler → warnings → metrics. Plain functions run the steps, instead of a tower
-//! of layers, because the order is the contract and should be easy to read.
+//! `stack.rs` lists the steps in their order. A step is an async function of the request and the rest of the chain
+//! (`step.rs`), and the request's type says how far it has come (`stages.rs`).
 
 mod beside;
 mod body;
-mod controls;
 mod deadline;
+mod dispatch;
 mod gate;
-mod handle;
 mod impersonation;
 mod intercepted;
+mod reception;
+mod resource;
+mod stack;
+mod stages;
+mod step;
+mod trail;
 
 pub use beside::{RecordedPath, audited};
-pub use controls::for_administrators;
-pub use handle::router;
+pub use dispatch::{ApiRequest, no_route};
+pub use resource::serve_resource;
+pub use stack::{around, for_administrators};

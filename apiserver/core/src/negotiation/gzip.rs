@@ -11,7 +11,6 @@ use futures::{StreamExt, stream};
 use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, VARY};
 use http::response::Parts;
 use http::{HeaderMap, HeaderValue, Request, Response};
-use objects::Identity;
 use objects::fields::{items, text};
 
 use super::gzip_member::{HEADER, Member};
@@ -50,9 +49,7 @@ impl GzipClient {
     }
 
     /// Notes the Node of a pod, because its own address does not tell where it runs.
-    pub fn identify(&mut self, identity: &Identity, registry: &Registry) {
-        let names = identity.extra.get("authentication.kubernetes.io/node-name");
-        let Some(name) = names.and_then(|names| names.first()) else { return };
+    pub fn set_node(&mut self, name: &str, registry: &Registry) {
         self.node = registry.resource("", "nodes").and_then(|all| all.cache.get(name.as_bytes()));
     }
 
