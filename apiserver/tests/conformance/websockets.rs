@@ -86,8 +86,12 @@ async fn a_watch_streams_over_a_websocket() {
         connection.0.write_all(b"\x89\x81\0\0\0\0p").await.unwrap();
         assert_eq!(connection.frame().await, (0x8a, b"p".to_vec()));
         // The stop of the server closes it in order.
-        world.server.shutdown().await;
-        assert_eq!(connection.frame().await, (0x88, vec![3, 232]));
+        let leave = async {
+            assert_eq!(connection.frame().await, (0x88, vec![3, 232]));
+            // The server would wait a minute for a client that stays.
+            drop(connection);
+        };
+        tokio::join!(world.server.shutdown(), leave);
     })
     .await;
 }
