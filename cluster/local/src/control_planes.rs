@@ -1,7 +1,7 @@
 //! The control planes of a data directory's cluster, and the keys that they share.
 //!
 //! Whatever changes keys or membership asks here who else is affected
-//! (`docs/adr/0117-keys-and-members-change-everywhere.md`).
+//! (`docs/design/certificates.md`).
 
 use std::fs::{self, File};
 use std::os::unix::fs::OpenOptionsExt;

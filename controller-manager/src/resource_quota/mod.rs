@@ -3,7 +3,7 @@
 //! A `tally` is the running total of one resource under one quota. It begins with a consistent list, and the resource's
 //! `monitor` keeps it current. A figure is lowered only from a tally that has seen the quota's last charge (`charges`),
 //! and the quota is written only if it is unchanged. Admission stores an object and its charge in one transaction, so no
-//! count can lose a charge ([adr/0024](../../../docs/adr/0024-quota-is-charged-in-the-transaction.md)).
+//! count can lose a charge ([design](../../../docs/design/apiserver.md#writes)).
 
 mod charges;
 mod controller;

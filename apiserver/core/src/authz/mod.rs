@@ -1,5 +1,5 @@
 //! The built-in authorizers, Node and RBAC, which read the caches
-//! ([adr/0023](../../../../docs/adr/0023-authorization-reads-the-caches.md)).
+//! ([design](../../../../docs/design/apiserver.md#authorization)).
 
 pub mod default_roles;
 mod node;

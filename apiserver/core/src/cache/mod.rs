@@ -12,7 +12,7 @@
 //!
 //! Memory: an entry holds the store's handle and a small index. The rings together, and the objects
 //! that are served in another form than the stored one, stay within their shares of the budget
-//! ([adr/0090](../../../../docs/adr/0090-the-cache-holds-the-stores-bytes.md)).
+//! ([design](../../../../docs/design/apiserver.md#the-watch-cache)).
 //!
 //! Damage: each use of an entry reads its value, and can fail. A value that is lost before the reflector
 //! has read it gets an entry without labels and fields, so that the object is never taken for missing.

@@ -1,5 +1,5 @@
 //! Bounds of a write: on the object while it is made, and on what goes to the store
-//! ([adr/0050](../../../../docs/adr/0050-bounds-hold-for-what-is-made.md)).
+//! ([design](../../../../docs/design/apiserver.md#writes)).
 
 use objects::bounds::{Excess, MAX_BYTES, Size};
 use objects::fields::at;

@@ -1,5 +1,5 @@
 //! The lines in which the writers of one key wait for each other
-//! ([adr/0124](../../../../docs/adr/0124-writers-wait-in-line.md)).
+//! ([design](../../../../docs/design/apiserver.md#writes)).
 //!
 //! A line only saves conflicts: the store's transaction decides. So a writer may always go ahead without its turn, and
 //! does when the wait gets long. No webhook can deadlock a line, not even one that writes the object under review.

@@ -1,6 +1,6 @@
 //! The registry: reads and writes of objects, independent of the protocol.
 //!
-//! A write goes through stages ([adr/0017](../../../../docs/adr/0017-kinds-are-data.md)):
+//! A write goes through stages ([design](../../../../docs/design/apiserver.md#writes)):
 //!
 //! ```text
 //! decode ─► prepare ─► own ─► mutate ─► finish ─► validate ─► commit ─► done

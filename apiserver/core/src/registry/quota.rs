@@ -1,5 +1,5 @@
 //! ResourceQuota admission: an object and the usage that it adds are one transaction
-//! ([adr/0024](../../../../docs/adr/0024-quota-is-charged-in-the-transaction.md)).
+//! ([design](../../../../docs/design/apiserver.md#writes)).
 
 use std::pin::pin;
 use std::task::Poll;

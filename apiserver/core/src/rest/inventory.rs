@@ -1,5 +1,5 @@
 //! The resources that may have objects in a namespace, so that its deletion need not list all others
-//! ([adr/0124](../../../../docs/adr/0124-writers-wait-in-line.md)).
+//! ([design](../../../../docs/design/apiserver.md#the-watch-cache)).
 //!
 //! The inventory is a group of its own, which is in no discovery document. Its items have the form of discovery's
 //! `APIResourceList`.

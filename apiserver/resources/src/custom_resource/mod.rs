@@ -10,7 +10,7 @@
 //!
 //! The schemas of built-in kinds are a table of static texts in [`schema`](objects::schema), with the
 //! rules of Go's decoder; these have the rules of structural schemas, which differ in each point
-//! ([adr/0018](../../../docs/adr/0018-custom-schemas-are-a-tree-of-their-own.md)).
+//! ([design](../../../../docs/design/apiserver.md#objects-and-kinds)).
 
 mod columns;
 pub mod definition;

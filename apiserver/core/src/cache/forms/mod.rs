@@ -1,5 +1,5 @@
 //! The forms that are derived from stored objects, each made once for all readers
-//! ([adr/0122](../../../../../docs/adr/0122-an-object-is-converted-once.md)).
+//! ([design](../../../../../docs/design/apiserver.md#converted-forms)).
 //!
 //! ```text
 //!  entry ── Derived ── Record ──► Segment ──► memory, within the share `encodings`

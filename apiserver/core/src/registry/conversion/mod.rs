@@ -1,5 +1,5 @@
 //! Conversion of cached objects for their readers, and of custom objects by a webhook
-//! ([adr/0019](../../../../../docs/adr/0019-webhooks-convert-at-the-edge.md)).
+//! ([design](../../../../../docs/design/apiserver.md#conversion-webhooks)).
 //!
 //! The store and the cache have each object in the version that it was written in. Requests convert what
 //! they read and write, so a webhook that is away fails only those that need it.
