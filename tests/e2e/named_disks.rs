@@ -139,3 +139,30 @@ fn a_claim_of_k3s_follows_its_config_map_grows_and_is_pinned_by_an_undo() {
     eventually("the end of the volume", || kubectl(&cluster, "get pv -oname").ok().is_empty());
     shell.ok(&format!("ls data/volumes/.bin/pinned-{name} disk/.coracle-volumes/*/released/rows"));
 }
+
+#[test]
+fn no_name_of_a_claim_leads_to_the_files_of_another_namespace() {
+    let shell = Shell::new().with_data_dir("data");
+    let cluster = Up::containers().start_in(&shell.home().join("data"));
+    let class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "disk"},
+        "provisioner": "coracle.io/local-path", "volumeBindingMode": "WaitForFirstConsumer",
+        "parameters": {"nodePath": shell.home().join("disk"), "pathPattern": "{{ .PVC.Namespace }}-{{ .PVC.Name }}"}});
+    cluster.kubectl_with(&["create", "-f-"], &class.to_string()).ok();
+    let node = cluster.field(&["nodes"], "{.items[0].metadata.name}");
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "db", "annotations": {"volume.kubernetes.io/selected-node": node}},
+        "spec": {"storageClassName": "disk", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
+    kubectl(&cluster, "create namespace default-prod").ok();
+    cluster.kubectl_with(&["create", "-ndefault-prod", "-f-"], &claim.to_string()).ok();
+    shows("Bound", || kubectl(&cluster, "get pvc -ndefault-prod").ok());
+    shell.ok("echo live >disk/default-prod-db/rows; mkdir disk/default-old-db");
+
+    create_pod(&cluster, "prod-db", "disk");
+    shows("a volume of another namespace", || kubectl(&cluster, "describe pvc prod-db").ok());
+    create_pod(&cluster, "old-db", "disk");
+    shows("the directory exists", || kubectl(&cluster, "describe pvc old-db").ok());
+    assert_eq!(cluster.field(&["pvc"], "{.items[*].status.phase}"), "Pending Pending");
+
+    kubectl(&cluster, "annotate storageclass disk allowUnsafePathPattern=true").ok();
+    shows("live", || kubectl(&cluster, "exec prod-db -- cat /d/rows").stdout);
+}

@@ -15,7 +15,8 @@ use client::local_volume::{self, HOLDS_VOLUMES, OF_K3S, PREFIX, Step};
 use kube::Client;
 use kube::api::{DeleteParams, Patch};
 use local_volumes::{
-    AMONG_VOLUMES, EPHEMERAL_CLAIM, Location, PATH_ON_DISK, SHARED_BY, UNPLACED, locate,
+    AMONG_VOLUMES, EPHEMERAL_CLAIM, Location, NEEDS_NEW_DIRECTORY, PATH_ON_DISK, SHARED_BY,
+    UNPLACED, locate,
 };
 use serde_json::{Value, json};
 use tokio::fs;
@@ -24,6 +25,7 @@ use super::disks::{self, PARAMETERS, PathConfig};
 use super::pattern::{self, PATH_PATTERN};
 use super::placement::{self, Placer};
 use super::plan::{DEFAULT_CLASS, is_default};
+use super::tenancy::{self, Directory};
 use super::{CLASS, PROVISIONED_BY, PROVISIONER, expansion, hollow, live, orders};
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -362,7 +364,11 @@ impl Creator {
                 path.display()
             ));
         }
+        let directory = tenancy::check(class, claim, host, &path, &api.cache::<Volume>().list())?;
         let mut volume = volume(name, host, &path, claim, class);
+        if directory == Directory::OnlyNew {
+            volume["metadata"]["annotations"][NEEDS_NEW_DIRECTORY] = "true".into();
+        }
         volume["metadata"]["annotations"][PATH_ON_DISK] = json!(below.to_string_lossy());
         volume["metadata"]["annotations"][UNPLACED] =
             if disk.is_some() { "true" } else { AMONG_VOLUMES }.into();

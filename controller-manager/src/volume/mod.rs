@@ -19,6 +19,7 @@ mod release;
 mod returned;
 mod scripts;
 mod takeover;
+mod tenancy;
 mod unowned;
 
 pub use binder::run as run_binder;

@@ -38,15 +38,36 @@ pub fn path(class: &StorageClass, name: &str, claim: &Claim) -> Result<PathBuf, 
     // The claim's author knows the volume's name, and could put it into an annotation.
     let is_confined =
         parts.starts_with(&[claim.namespace(), claim.name()]) || pattern.contains(".PVName");
-    let consent = class.parameters.get(ALLOW_UNSAFE).map(String::as_str);
-    let has_consent = consent.or(class.annotation(ALLOW_UNSAFE)) == Some("true");
-    if is_free_text && !is_confined && !has_consent {
+    if is_free_text && !is_confined && !allows_unsafe(class) {
         return Err(format!(
             "{PATH_PATTERN} lets a claim choose another's directory; begin it with the claim's namespace and name, \
              or annotate the class with {ALLOW_UNSAFE}=true"
         ));
     }
     Ok(parts.into_iter().collect())
+}
+
+/// True if the administrator lets claims of different namespaces share a directory.
+pub fn allows_unsafe(class: &StorageClass) -> bool {
+    let consent = class.parameters.get(ALLOW_UNSAFE).map(String::as_str);
+    consent.or(class.annotation(ALLOW_UNSAFE)) == Some("true")
+}
+
+/// True if claims of two namespaces may get the same path, as `shop/prod-db` and `shop-prod/db` do from
+/// NAMESPACE-CLAIM. Such a path does not tell whose files an existing directory has.
+pub fn is_ambiguous(class: &StorageClass) -> bool {
+    let Some(pattern) = class.parameters.get(PATH_PATTERN) else { return false };
+    // Each action, with the text that follows it.
+    let actions = pattern.split("{{").skip(1).filter_map(|part| part.split_once("}}"));
+    let mut actions = actions.map(|(action, text)| (action.trim_matches('-').trim(), text));
+    let is_unique = actions.clone().any(|(action, _)| matches!(action, ".PVName" | ".PVC.UID"));
+    // No namespace has one of these signs in its name.
+    let begins_with_namespace = actions
+        .next()
+        .is_some_and(|(action, text)| action == ".PVC.Namespace" && text.contains(['/', '_', '.']));
+    let is_only_namespace =
+        pattern.matches("{{").count() == 1 && pattern.contains(".PVC.Namespace");
+    !(is_unique || begins_with_namespace || is_only_namespace)
 }
 
 fn is_volume_name(part: &str) -> bool {
@@ -120,6 +141,26 @@ mod tests {
             let class = json!({"metadata": {}, "parameters": {PATH_PATTERN: pattern}});
             let class = serde_json::from_value(class).expect("a class");
             assert_eq!(path(&class, "pvc-1", &claim).ok(), wanted.map(PathBuf::from), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_is_ambiguous_unless_its_path_tells_the_namespace_or_the_volume() {
+        for (pattern, wanted) in [
+            ("{{ .PVC.Namespace }}/{{ .PVC.Name }}", false),
+            ("k8s/{{- .PVC.Namespace -}}_{{ .PVC.Name }}", false),
+            ("{{ .PVC.Namespace }}", false),
+            ("{{ .PVC.Name }}-{{ .PVName }}", false),
+            ("{{ .PVC.UID }}", false),
+            ("{{ .PVC.Namespace }}-{{ .PVC.Name }}", true),
+            ("{{ .PVC.Namespace }}{{ .PVC.Name }}/data", true),
+            ("{{ .PVC.Name }}-{{ .PVC.Namespace }}/data", true),
+            ("{{ .PVC.Name }}", true),
+            ("shared", true),
+        ] {
+            let class = json!({"metadata": {}, "parameters": {PATH_PATTERN: pattern}});
+            let class = serde_json::from_value(class).expect("a class");
+            assert_eq!(is_ambiguous(&class), wanted, "{pattern}");
         }
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use client::light::{Node, StorageClass, Volume};
 use client::local_volume::{self, OF_K3S, PREFIX, Step};
-use local_volumes::{PATH_ON_DISK, UNPLACED};
+use local_volumes::{NEEDS_NEW_DIRECTORY, PATH_ON_DISK, UNPLACED};
 use serde_json::json;
 
 use super::disks::{self, PathConfig};
@@ -58,7 +58,8 @@ impl Reconciler for Placer {
         };
         if is_awaited(volume) {
             if orders::is_done(api, &node, volume.name(), Step::Place).await? {
-                api.update(volume, json!({"metadata": {"annotations": {UNPLACED: null}}})).await?;
+                let annotations = json!({UNPLACED: null, NEEDS_NEW_DIRECTORY: null});
+                api.update(volume, json!({"metadata": {"annotations": annotations}})).await?;
             }
         } else if self.serves_local_path
             && is_left_by_k3s(volume)

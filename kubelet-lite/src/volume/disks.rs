@@ -59,6 +59,9 @@ impl Disks {
         let deed = volume.deed().ok_or_else(|| io::Error::other("the volume names no disk"))?;
         match self.resolve(volumes, volume)? {
             Location::Missing(_) if !volume.is_of_k3s() => {
+                if volume.needs_new_directory() && !self.is_denied(volumes, &deed) {
+                    require_unused(&deed)?;
+                }
                 let data = self.reserve(volumes, &deed)?;
                 if !data.is_dir() {
                     create_directory(&data)?;
@@ -117,6 +120,18 @@ impl Disks {
     }
 }
 
+/// Refuses a place that has files or another volume, unless an earlier attempt has reserved it.
+fn require_unused(deed: &Deed) -> io::Result<()> {
+    let is_reserved = Deed::read(&deed.disk, &deed.entry)?.is_some();
+    if is_reserved || !deed.data().try_exists()? && deed.overlapping()?.is_empty() {
+        return Ok(());
+    }
+    Err(io::Error::other(
+        "the directory exists, and the class's pathPattern does not tell which namespace it belongs to; move it away, \
+         or annotate the class with allowUnsafePathPattern=true and create the claim again",
+    ))
+}
+
 /// Refuses a new volume whose disk no class has named, unless that is the node's directory `volumes`.
 pub fn require_named_disk(volumes: &Path, object: &client::light::Volume) -> io::Result<()> {
     let mark = object.metadata.annotations.as_ref().and_then(|all| all.get(UNPLACED));
@@ -145,7 +160,7 @@ pub fn require_shared(volume: &Volume) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use local_volumes::{Origin, PATH_ON_DISK};
+    use local_volumes::{NEEDS_NEW_DIRECTORY, Origin, PATH_ON_DISK};
     use objects::local_volume::{OF_K3S, PROVISIONED_BY, PROVISIONER};
     use serde_json::json;
 
@@ -200,5 +215,27 @@ mod tests {
             assert!(Deed::list(&root.path().join("disk"))?.is_empty());
         }
         Ok(())
+    }
+
+    #[test]
+    fn a_volume_that_needs_a_new_directory_gets_no_used_one() -> io::Result<()> {
+        let root = tempfile::tempdir()?;
+        let data = root.path().join("disk/db");
+        let place = |name: &str| {
+            let annotations = json!({PROVISIONED_BY: PROVISIONER, PATH_ON_DISK: "db", NEEDS_NEW_DIRECTORY: "true"});
+            let volume = Volume::from_object(&json!({
+                "metadata": {"name": name, "annotations": annotations},
+                "spec": {"hostPath": {"path": data}},
+            }));
+            Disks::default().place(&root.path().join("volumes"), &volume)
+        };
+        fs::create_dir_all(&data)?;
+        assert!(place("pvc-a").is_err());
+        fs::remove_dir(&data)?;
+        place("pvc-a")?;
+        // As after a crash between the deed and the directory.
+        fs::remove_dir(&data)?;
+        assert!(place("pvc-b").is_err());
+        place("pvc-a")
     }
 }

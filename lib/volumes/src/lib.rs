@@ -31,6 +31,8 @@ pub const PATH_ON_DISK: &str = "coracle.io/path-on-disk";
 pub const UNPLACED: &str = "coracle.io/unplaced";
 /// Its value if the disk stands for the node's directory of volumes. That path comes from the Node, which many may annotate.
 pub const AMONG_VOLUMES: &str = "among-volumes";
+/// Annotation of an unplaced volume whose path a claim of another namespace may have had before.
+pub const NEEDS_NEW_DIRECTORY: &str = "coracle.io/needs-new-directory";
 /// Annotation of a shared volume until its new holder has found the data: the Unix time at which that node was asked.
 pub const OFFERED_AT: &str = "coracle.io/offered-at";
 

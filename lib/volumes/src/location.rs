@@ -11,7 +11,7 @@ use objects::local_volume::{OF_K3S, PREFIX, PROVISIONED_BY, PROVISIONER};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{Deed, DeedLink, Origin, PATH_ON_DISK, users};
+use crate::{Deed, DeedLink, NEEDS_NEW_DIRECTORY, Origin, PATH_ON_DISK, users};
 
 /// The fields of a PersistentVolume that decide where its data lies.
 #[derive(Clone, Debug)]
@@ -21,6 +21,7 @@ pub struct Volume {
     /// The path of its `hostPath` or `local` source.
     path: PathBuf,
     path_on_disk: Option<PathBuf>,
+    needs_new_directory: bool,
     /// Unix time.
     created: i64,
 }
@@ -34,6 +35,7 @@ impl Volume {
             provisioner: annotation(PROVISIONED_BY).cloned().unwrap_or_default(),
             path: path.into(),
             path_on_disk: annotation(PATH_ON_DISK).map(PathBuf::from),
+            needs_new_directory: annotation(NEEDS_NEW_DIRECTORY).is_some(),
             created: created.map_or(i64::MAX, |time| time.0.as_second()),
         }
     }
@@ -46,6 +48,11 @@ impl Volume {
 
     pub fn is_of_k3s(&self) -> bool {
         self.provisioner == OF_K3S
+    }
+
+    /// True if files that lie at its path already may be those of another namespace.
+    pub fn needs_new_directory(&self) -> bool {
+        self.needs_new_directory
     }
 
     /// The place that the object names, if that is on a named disk.
@@ -281,6 +288,7 @@ mod tests {
                 provisioner: provisioner.into(),
                 path,
                 path_on_disk: None,
+                needs_new_directory: false,
                 created: 5,
             };
             let found = format!("{:?}", locate(&directory, &volume)?);
