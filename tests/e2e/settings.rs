@@ -147,19 +147,49 @@ fn run_once(shell: &Shell, words: &str) -> String {
 fn every_start_continues_the_last_one_or_names_what_it_drops() {
     let shell = Shell::new().with_data_dir("/var/lib/coracle");
     let flags = "coracle cluster set coracle | xargs";
-    run_once(&shell, "up --runtime none --anonymous-auth=false");
+    run_once(&shell, "up --runtime none --request-timeout=2m");
     shell.ok("coracle up -d; coracle down");
     let refusal = run_once(&shell, "up --memory --runtime none");
     assert!(refusal.contains("has a persistent cluster"), "{refusal}");
-    assert_eq!(shell.ok(flags), "--anonymous-auth=false --runtime=none");
+    assert_eq!(shell.ok(flags), "--request-timeout=2m --runtime=none");
 
     let log = run_once(&shell, "up --runtime none --tls-san a.example");
-    assert!(log.contains("drops settings of the last one: --anonymous-auth=false"), "{log}");
+    assert!(log.contains("drops settings of the last one: --request-timeout=2m"), "{log}");
     shell.ok("coracle cluster set coracle -- --history-max-age 9d");
     let log = run_once(&shell, "up");
     assert!(log.contains("--history-max-age=9d --runtime=none --tls-san=a.example"), "{log}");
     shell.ok("coracle cluster set coracle --unset tls-san");
     assert_eq!(shell.ok(flags), "--history-max-age=9d --runtime=none");
+}
+
+#[test]
+fn a_protection_ends_only_when_it_is_named() {
+    let shell = Shell::new().with_data_dir("data");
+    let set = "coracle cluster set --data-dir data";
+    let is_open = || {
+        let port = shell.ok("kubectl config view --minify -o jsonpath={..server} | cut -d: -f3");
+        std::net::TcpStream::connect(format!("{}:{port}", tests::HOST_ADDRESS)).is_ok()
+    };
+    let refuses_root = "kubectl run root --image a --privileged --dry-run=server";
+    shell.ok("coracle up -d --runtime none --node-name a --bind-address 127.0.0.1 --hardened");
+    let said = shell.ok("coracle up -d --runtime none --tls-san a.example 2>&1");
+    assert!(said.contains("keeps its protections --bind-address=127.0.0.1 --hardened"), "{said}");
+    assert!(said.contains("directory keeps --node-name=a") && !said.contains("removed"), "{said}");
+    assert!(!is_open());
+    shell.refuses(refuses_root, "restricted");
+    shell.refuses("coracle up -d --runtime none --registry", "contradicts --hardened");
+
+    shell.ok("coracle down");
+    let log = run_once(&shell, "up --runtime none");
+    assert!(log.contains("hardened: "), "{log}");
+    shell.ok("coracle up -d --runtime none --hardened=false");
+    assert!(!is_open());
+    assert_eq!(
+        shell.ok(&format!("{set} --unset bind-address | xargs")),
+        "--hardened=false --runtime=none"
+    );
+    assert!(is_open());
+    assert_eq!(shell.ok(&format!("{set} | xargs")), "--hardened=false --runtime=none");
 }
 
 #[test]

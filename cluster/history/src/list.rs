@@ -140,7 +140,9 @@ fn changes(arguments: &Arguments) -> anyhow::Result<()> {
         eprintln!("note: these are the latest {}; --limit shows more", items.len());
     }
     if !recording {
-        eprintln!("warning: this server records no changes; start it with --history");
+        eprintln!(
+            "warning: this server records no changes; add --history to its flags (`coracle cluster set NAME -- --history`)"
+        );
     }
     Ok(())
 }

@@ -51,7 +51,11 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 fn open(cluster: &LocalCluster) -> anyhow::Result<Storage> {
     let storage = Storage::of(&cluster.data_dir);
-    ensure!(storage.root().exists(), "{cluster} has no registry; start it with --registry");
+    ensure!(
+        storage.root().exists(),
+        "{cluster} has no registry; `{} -- --registry` adds one",
+        cluster.set_command()
+    );
     Ok(storage)
 }
 

@@ -50,7 +50,8 @@ fn read_authority(cluster: &LocalCluster) -> anyhow::Result<Certificate> {
     let secret = match Api::of_server(&cluster.data_dir)?.get(&format!("{SECRETS_PATH}/{SECRET}")) {
         Err(error) if is_not_found(&error) => {
             bail!(
-                "{cluster} has no authority for localhost names; start it with --ingress or --gateway"
+                "{cluster} has no authority for localhost names; it needs --ingress or --gateway: run `{} -- --ingress`",
+                cluster.set_command()
             )
         }
         outcome => outcome?,

@@ -4,9 +4,20 @@ use std::path::Path;
 
 use clap::ArgAction;
 use local::command_line::CommandLine;
+use local::nodes::Roster;
 
 use crate::declaration::Effect;
-use crate::{Record, Recorded};
+use crate::{Key, Record, Recorded, key};
+
+impl Key<'_> {
+    /// True if `data_dir` keeps the effect of this setting through a start that lacks it.
+    pub fn lasts_in(self, data_dir: &Path) -> bool {
+        // Simulated nodes go with their flag, and real ones stay until they are removed.
+        let has_real_nodes =
+            || Roster::read(data_dir).is_ok_and(|roster| !roster.further.is_empty());
+        self.effect() == Effect::Lasting || self == key!("nodes") && has_real_nodes()
+    }
+}
 
 impl Recorded {
     /// The flags whose effect ends if `next` replaces these settings; `None` if there are none. A setting with a new
@@ -34,8 +45,10 @@ impl Record {
     /// Logs the recorded settings that a start with these lacks. The caller holds the directory.
     pub fn warn_of_dropped(&self, data_dir: &Path) {
         match Recorded::read(data_dir) {
-            Ok(last) => {
-                if let Some(dropped) = last.and_then(|last| last.dropped_by(self)) {
+            Ok(None) => {}
+            Ok(Some(mut last)) => {
+                last.record.values.retain(|key| !key.lasts_in(data_dir));
+                if let Some(dropped) = last.dropped_by(self) {
                     tracing::warn!("this start drops settings of the last one: {dropped}");
                 }
             }

@@ -42,6 +42,7 @@ pub mod node;
 #[cfg(feature = "node")]
 pub mod of_server;
 pub mod paths;
+mod protections;
 mod record;
 mod recorded;
 mod role;

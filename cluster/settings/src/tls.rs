@@ -48,10 +48,12 @@ pub struct TlsSettings {
     /// Cipher suites of TLS 1.2 that the API and the kubelet of this process accept [default: all safe ones]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = cipher_suite)]
     #[setting(ignored_in_tests)]
+    #[setting(protects)]
     tls_cipher_suites: Vec<String>,
     /// Minimum TLS version of the API and the kubelet: VersionTLS12 or VersionTLS13 [default: VersionTLS12]
     #[arg(long, value_name = "VERSION", value_parser = tls_version)]
     #[setting(ignored_in_tests)]
+    #[setting(protects)]
     tls_min_version: Option<TlsVersion>,
 }
 

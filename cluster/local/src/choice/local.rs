@@ -62,6 +62,11 @@ impl LocalCluster {
             None => format!("--data-dir {}", self.data_dir.display()),
         }
     }
+
+    /// The start of the command that changes its flags, for messages.
+    pub fn set_command(&self) -> String {
+        format!("coracle cluster set {}", self.name.clone().unwrap_or_else(|| self.flag()))
+    }
 }
 
 impl fmt::Display for LocalCluster {

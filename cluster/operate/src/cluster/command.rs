@@ -117,8 +117,11 @@ impl MergeFlags {
 #[derive(Debug, clap::Args)]
 struct Change {
     /// Name of the cluster; that of `coracle up` is called coracle
-    #[arg(value_parser = parse_name)]
-    name: String,
+    #[arg(value_parser = parse_name, required_unless_present = "data_dir")]
+    name: Option<String>,
+    /// Data directory of a cluster that has no name
+    #[arg(long, value_name = "DIR", conflicts_with = "name")]
+    data_dir: Option<PathBuf>,
     /// Remove a flag, such as --unset ingress; may be repeated
     #[arg(long, value_name = "FLAG", value_delimiter = ',', allow_hyphen_values = true)]
     unset: Vec<String>,
@@ -161,7 +164,14 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
             cluster.create(request).map(|started| announce(&cluster, &started))
         }
         Command::List(format) => list(&places, *format),
-        Command::Set(change) => with(&change.name, &|cluster| change.run(cluster, host)),
+        Command::Set(change) => {
+            let cluster = match &change.data_dir {
+                Some(path) => Cluster::new(places.at(path)?),
+                None => named(change.name.as_deref().expect("clap requires one of the two")),
+            };
+            let _lock = cluster.lock()?;
+            change.run(&cluster, host)
+        }
         Command::Stop(name) => {
             let name = name.get()?;
             with(name, &Cluster::stop).map(|()| println!("stopped cluster {name}"))
@@ -198,12 +208,14 @@ fn announce(cluster: &Cluster, started: &Started) {
 impl Change {
     /// Prints the flags that the cluster has afterwards.
     fn run(&self, cluster: &Cluster, host: &Host) -> anyhow::Result<()> {
-        let (name, mut flags) = (&self.name, cluster.values(&cluster.settings()?)?);
+        let name = cluster.title();
+        let mut flags = cluster.values(&cluster.settings()?)?;
         for unset in &self.unset {
             let flag = unset.trim_start_matches('-');
             ensure!(
                 flags.take(Key::unchecked(flag)).is_some(),
-                "cluster {name} has no --{flag}; `coracle cluster set {name}` prints its flags"
+                "cluster {name} has no --{flag}; `{}` prints its flags",
+                cluster.local.set_command()
             );
         }
         let mut resolved = resolve(self.config.as_deref(), &self.flags, host)?;

@@ -155,10 +155,11 @@ impl Cluster {
         Ok(record)
     }
 
-    /// The given settings, or the saved ones if none of the given is about the cluster.
+    /// The given settings with the protections that they omit, or with all saved ones if none of the given is about
+    /// the cluster.
     pub(super) fn completed(&self, given: Values) -> anyhow::Result<Values> {
         if !are_bare(&given) {
-            return Ok(given);
+            return self.protected(given);
         }
         // Without a stand-in, a damaged record would lead to a start with the defaults.
         if self.local.exists() && !self.settings_file().exists() {
@@ -167,6 +168,38 @@ impl Cluster {
         let mut values = self.values(&self.settings()?)?;
         values.overlay(given);
         Ok(values)
+    }
+
+    /// Adds the cluster's protections that `given` does not name, and says so.
+    pub(super) fn protected(&self, given: Values) -> anyhow::Result<Values> {
+        // A start with flags is the way out of a damaged `cluster.json`, so the record then stands in.
+        let last = self.settings().and_then(|saved| self.values(&saved));
+        let last = last.or_else(|_| self.values(&Saved::default()))?;
+        let mut values = last.protections_omitted_by(&given);
+        if values.names().next().is_some() {
+            eprintln!(
+                "note: cluster {} keeps its protections {}; to end one, give it another value, or run `{} --unset FLAG`",
+                self.title(),
+                CommandLine(values.words()),
+                self.local.set_command()
+            );
+        }
+        values.overlay(given);
+        Ok(values)
+    }
+
+    /// The change from `old` to `new` in words; `None` if there is none.
+    pub(super) fn describe_change(&self, old: &Values, new: &Values) -> Option<String> {
+        let mut lasting = old.clone();
+        lasting.retain(|name| !new.has(name) && name.lasts_in(&self.local.data_dir));
+        let mut others = old.clone();
+        others.retain(|name| !lasting.has(name));
+        let words = Some(lasting.words()).filter(|words| !words.is_empty());
+        let kept = words.map(|words| format!("its data directory keeps {}", CommandLine(words)));
+        difference(&others, new)
+            .into_iter()
+            .chain(kept)
+            .reduce(|first, kept| format!("{first}; {kept}"))
     }
 }
 

@@ -10,7 +10,7 @@ use local::{data_dir, files, process};
 use settings::cluster::isolation::{EXPOSURE, exposure};
 use settings::{Record, Values, key};
 
-use super::flags::{difference, saved_form};
+use super::flags::saved_form;
 use super::kubeconfig::Current;
 use super::named::Cluster;
 use super::saved::{Merge, Saved};
@@ -94,7 +94,7 @@ impl Cluster {
     /// Saves other flags and stops the cluster, whose next start tries them. Isolated nodes take other published
     /// ports without a stop. Returns false if they make no difference. The caller has the lock.
     pub(super) fn change(&self, flags: &Values) -> anyhow::Result<bool> {
-        let Some(difference) = difference(&self.values(&self.settings()?)?, flags) else {
+        let Some(difference) = self.describe_change(&self.values(&self.settings()?)?, flags) else {
             return Ok(false);
         };
         let mut settings = self.updated_settings()?;

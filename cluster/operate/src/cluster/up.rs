@@ -24,7 +24,7 @@ pub struct Launch {
     /// Run in the background, and make the cluster kubectl's current context
     ///
     /// The other flags are saved: `coracle up -d` without any brings the same cluster back, and with
-    /// different ones it restarts the cluster.
+    /// different ones it restarts the cluster. They replace the saved ones, except for protections such as --hardened.
     #[arg(short, long, conflicts_with_all = ["ephemeral", "memory"])]
     pub detach: bool,
     /// Name of the cluster, to have several on this host [default: $CORACLE_CLUSTER, else coracle]
@@ -119,21 +119,29 @@ impl Launch {
             return Ok(resolved.record);
         }
         let cluster = self.prepare(&mut resolved)?;
-        let (mut given, plain) = (resolved.record.values.clone(), resolved.record);
+        let mut plain = resolved.record;
+        let mut given = plain.values.clone();
         let data_dir = given.take(key!("data-dir"));
         let is_named = self.cluster.is_some() || data_dir.is_none() && is_set(CLUSTER_VARIABLE);
         let adds_settings = are_bare(&given);
+        // The record would bring back the flags that were removed from a unit, or that a node is not given.
+        let is_managed =
+            || run_process::inside::is_inside() || Unit::of_process(std::process::id()).is_some();
         if !is_named && !adds_settings {
+            if cluster.exists() && !is_managed() {
+                plain.values = cluster.protected(plain.values)?;
+            }
             return Ok(plain);
         }
         let saved = cluster.settings()?;
-        let values = if adds_settings && Unit::of_process(std::process::id()).is_some() {
-            // The record would bring back the flags that were removed from the unit.
+        let values = if !is_managed() {
+            cluster.completed(given.clone())?
+        } else if adds_settings {
             let mut values = cluster.requested(&saved)?.flags;
             values.overlay(given.clone());
             values
         } else {
-            cluster.completed(given.clone())?
+            given.clone()
         };
         if !is_named && values == given && !cluster.settings_file().exists() {
             return Ok(plain);

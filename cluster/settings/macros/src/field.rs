@@ -114,6 +114,13 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
     let opposite =
         setting.take("opposite").map_or(quote!(None), |name| quote!(Some(|| crate::key!(#name))));
     let effect = setting.take("effect").unwrap_or(quote!(WhileGiven));
+    let is_protection = setting.take("protects").is_some();
+    let open_values = setting.take("protects_unless");
+    let protection = if is_protection || open_values.is_some() {
+        quote!(Some(declaration::Protection { open_values: &[#open_values] }))
+    } else {
+        quote!(None)
+    };
     let is_node_path = setting.take("node_path").unwrap_or(quote!(false));
     let adds_to_file = setting.take("adds_to_file").unwrap_or(quote!(false));
     let agent_name = setting.take("agent_name").map_or(quote!(None), |name| quote!(Some(#name)));
@@ -135,6 +142,7 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
         value_aliases: &[#value_aliases],
         opposite: #opposite,
         effect: declaration::Effect::#effect,
+        protection: #protection,
         is_node_path: #is_node_path,
         adds_to_file: #adds_to_file,
         agent_name: #agent_name,

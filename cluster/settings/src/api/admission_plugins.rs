@@ -18,12 +18,14 @@ const ESSENTIAL: [&str; 3] = ["NamespaceLifecycle", "NodeRestriction", "ServiceA
 pub struct AdmissionPlugins {
     /// Admission plugins to run besides the default ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[setting(protects)]
     enable_admission_plugins: Vec<String>,
     /// Default admission plugins to disable
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     disable_admission_plugins: Vec<String>,
     /// AdmissionConfiguration: defaults and exemptions of PodSecurity, limits of EventRateLimit, credentials for webhooks
     #[arg(long, value_name = "FILE")]
+    #[setting(protects)]
     admission_control_config_file: Option<Input>,
     /// Time for which a new pod stays on a node that is not ready, unless it has its own toleration [default: 300]
     #[arg(long, value_name = "SECONDS")]

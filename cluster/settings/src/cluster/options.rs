@@ -66,6 +66,7 @@ pub struct Settings {
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
     #[setting(file = One("networking.bindAddress"), ignored_in_tests)]
+    #[setting(protects_unless("0.0.0.0", "::"))]
     pub bind_address: IpAddr,
     /// Port of the Kubernetes API, 0 for a free one [default: 6443, or a free one if it is in use]
     #[arg(long, value_name = "P")]
@@ -92,14 +93,17 @@ pub struct Settings {
     /// Address of the controller manager's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_controller_manager")]
     #[setting(scope = EachNode, topic = ControlPlane, ignored_in_tests)]
+    #[setting(protects_unless("0.0.0.0", "::"))]
     pub controller_manager_bind_address: Option<IpAddr>,
     /// Address of the scheduler's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_scheduler")]
     #[setting(scope = EachNode, topic = ControlPlane, ignored_in_tests)]
+    #[setting(protects_unless("0.0.0.0", "::"))]
     pub scheduler_bind_address: Option<IpAddr>,
     /// Do not listen for etcd clients or peers
     #[arg(long)]
     #[setting(scope = EachNode, topic = Store, common(Up), ignored_in_tests)]
+    #[setting(protects)]
     pub no_etcd_listener: bool,
     #[command(flatten)]
     pub etcd: EtcdOptions,
@@ -174,6 +178,7 @@ pub struct Settings {
     /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
     #[arg(long, conflicts_with = "encryption_provider_config")]
     #[setting(scope = EachNode, topic = Admission, ignored_in_tests, no_export_flag)]
+    #[setting(effect = Lasting)]
     pub encrypt_secrets: bool,
     #[arg(skip)]
     pub host: Host,

@@ -16,6 +16,8 @@
 //! | `topic` | the [`Topic`] under which the help lists it |
 //! | `common(…)` | each [`Page`] of help that shows it first, and without `--help-all` |
 //! | `effect` | the [`Effect`], if that does not end with the first start that lacks the setting |
+//! | `protects` | it is a protection, which `up` keeps until the user names it |
+//! | `protects_unless(…)` | the same, except with one of these values |
 //! | `address` | the kind of [`Address`] at which it has clients find the cluster, and which a copy does not inherit |
 //! | `value_type` | the [`ValueType`] in the schema, if the field's type suggests another |
 //! | `value_aliases(…)` | the words that it takes beside those in its `value_name`, for the schema |
@@ -40,5 +42,5 @@ pub use self::group::{Declared, Group};
 pub(crate) use self::group::{Member, find};
 pub use self::help::{Page, Topic};
 pub(crate) use self::outline::{FileField, outlines};
-pub(crate) use self::setting::Arity;
 pub use self::setting::{Address, Declaration, Effect, Scope, ValueType};
+pub(crate) use self::setting::{Arity, Protection};

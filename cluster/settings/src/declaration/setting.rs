@@ -18,6 +18,7 @@ pub struct Declaration {
     pub(crate) parser: fn() -> ValueParser,
     pub(crate) options: &'static [FlagOption],
     pub(crate) effect: Effect,
+    pub(crate) protection: Option<Protection>,
     pub(crate) address: Option<Address>,
     pub(crate) adds_to_file: bool,
     pub(crate) agent_name: Option<&'static str>,
@@ -49,6 +50,13 @@ pub enum Effect {
     WhileGiven,
     /// The data directory keeps its effect.
     Lasting,
+}
+
+/// The mark of a setting without which the cluster is more open, or keeps less evidence.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Protection {
+    /// The values with which it protects nothing.
+    pub(crate) open_values: &'static [&'static str],
 }
 
 /// The way in which a setting tells where clients find the cluster.

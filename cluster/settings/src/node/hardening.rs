@@ -28,15 +28,18 @@ pub struct HardeningOptions {
     /// Maximum number of processes and threads in a pod, -1 for no limit [default: -1]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = value_parser!(i64).range(-1..=MAX_PIDS))]
     #[setting(ignored_in_tests)]
+    #[setting(protects_unless("-1", "0"))]
     pub pod_max_pids: Option<i64>,
     /// Time without traffic after which exec, attach and port-forward end, 0 for never [default: 4h]
     #[arg(long, value_name = "DURATION", value_parser = crate::flags::duration_or_zero)]
     #[setting(ignored_in_tests)]
+    #[setting(protects_unless("0", "0s"))]
     pub streaming_connection_idle_timeout: Option<Duration>,
     /// Refuse to start unless the kernel's settings are those that Kubernetes expects
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", action = ArgAction::Set)]
     #[setting(ignored_in_tests)]
+    #[setting(protects_unless("false"))]
     pub protect_kernel_defaults: Option<bool>,
     /// Maximum events per second that the kubelet writes, 0 for no limit [default: 0]
     #[arg(long, value_name = "N")]

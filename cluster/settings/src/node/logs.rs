@@ -41,6 +41,7 @@ pub struct PodLogOptions {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     #[setting(ignored_in_tests)]
+    #[setting(protects_unless("true"))]
     enable_system_log_handler: bool,
 }
 

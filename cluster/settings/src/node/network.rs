@@ -67,10 +67,12 @@ pub struct NetworkOptions {
     /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
     #[setting(scope = EachNode, ignored_in_tests)]
+    #[setting(protects)]
     pub bgp_password_file: Option<Input>,
     /// Add no rules for pods to the firewalls of Docker, ufw, firewalld and others
     #[arg(long)]
     #[setting(scope = EachNode, ignored_in_tests)]
+    #[setting(protects)]
     pub no_firewall_rules: bool,
 }
 

@@ -20,6 +20,7 @@ pub struct Preset {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = false, default_missing_value = "true", action = ArgAction::Set)]
     #[setting(scope = EachNode, topic = Admission, common(Server, Agent))]
+    #[setting(protects_unless("false"))]
     pub hardened: bool,
 }
 

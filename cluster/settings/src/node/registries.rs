@@ -35,6 +35,7 @@ pub struct RegistryOptions {
     /// Never fall back from a registry's mirrors to the registry, as on an air-gapped host
     #[arg(long)]
     #[setting(ignored_in_tests)]
+    #[setting(protects)]
     disable_default_registry_endpoint: bool,
     /// Directory with HOST/hosts.toml, in containerd's format [default: /etc/containerd/certs.d, /etc/docker/certs.d]
     #[arg(long, value_name = "DIR")]

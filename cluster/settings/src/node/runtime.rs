@@ -50,6 +50,7 @@ pub struct RuntimeOptions {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", action = ArgAction::Set)]
     #[setting(topic = Runtime, ignored_in_tests)]
+    #[setting(protects_unless("false"))]
     pub seccomp_default: Option<bool>,
     /// Refuse to start on a host with swap
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,

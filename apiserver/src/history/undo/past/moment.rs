@@ -10,7 +10,7 @@ use crate::history::api::Moment;
 pub(super) fn resolve(call: &Call, asked: &Moment, reach: &Reach) -> Result<Timestamp, Status> {
     if !call.state.journal.settings.is_on {
         return Err(Status::bad_request(
-            "this server records no changes, so it knows no earlier state; start it with --history, or open a backup",
+            "this server records no changes, so it knows no earlier state; open a backup, or add --history to its flags for the future (`coracle cluster set NAME -- --history`)",
         ));
     }
     let now = call.state.registry.sources.now();

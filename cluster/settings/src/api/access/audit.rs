@@ -13,7 +13,7 @@ use crate::kinds::{Input, Output};
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Clone, Debug, Declared)]
-#[setting(scope = EachNode, topic = Audit)]
+#[setting(scope = EachNode, topic = Audit, protects)]
 pub struct AuditOptions {
     /// Audit policy: the requests that are recorded
     #[arg(long, value_name = "FILE")]

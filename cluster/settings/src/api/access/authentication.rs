@@ -22,6 +22,7 @@ use crate::moved::Moved;
 pub struct AuthenticationOptions {
     /// AuthenticationConfiguration: OpenID Connect providers, and paths for anonymous requests
     #[arg(long, value_name = "FILE", conflicts_with = "OidcOptions")]
+    #[setting(protects)]
     authentication_config: Option<Input>,
     #[command(flatten)]
     oidc: OidcOptions,
@@ -31,6 +32,7 @@ pub struct AuthenticationOptions {
     /// Treat requests without credentials as system:anonymous; never with AlwaysAllow [default: true]
     #[arg(long, value_name = "BOOL", hide_short_help = true)]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
+    #[setting(protects_unless("true"))]
     anonymous_auth: Option<bool>,
     /// Kubeconfig of a webhook that reviews unknown tokens
     #[arg(long, value_name = "FILE", hide_short_help = true)]
@@ -52,6 +54,7 @@ pub struct AuthenticationOptions {
     service_account_jwks_uri: Option<String>,
     /// Longest lifetime of a requested service-account token, at least 1h [default: no limit]
     #[arg(long, value_name = "DURATION", hide_short_help = true, value_parser = token_lifetime)]
+    #[setting(protects_unless("0", "0s"))]
     service_account_max_token_expiration: Option<Duration>,
     /// Audiences of tokens for this API [default: the issuers]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', hide_short_help = true)]
@@ -86,6 +89,8 @@ struct OidcOptions {
     oidc_groups_prefix: Option<String>,
     /// Claim that tokens must have; may be repeated
     #[arg(long, value_name = "CLAIM=VALUE", value_parser = required_claim, hide_short_help = true)]
+    #[arg(requires = "oidc_issuer_url")]
+    #[setting(protects)]
     oidc_required_claim: Vec<Value>,
     /// Accepted signature algorithms
     #[arg(long, value_name = "NAMES", value_delimiter = ',', hide_short_help = true)]

@@ -20,17 +20,21 @@ pub const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct AuthorizationOptions {
     /// Authorizers in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny [default: Node,RBAC]
     #[arg(long, value_name = "MODES", value_delimiter = ',')]
+    #[setting(protects_unless("AlwaysAllow"))]
     authorization_mode: Vec<String>,
     /// AuthorizationConfiguration: the same, with several webhooks and their conditions
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     #[arg(conflicts_with_all = ["authorization_mode", "authorization_webhook_config_file"])]
+    #[setting(protects)]
     authorization_config: Option<Input>,
     /// Kubeconfig of the mode Webhook
     #[arg(long, value_name = "FILE", hide_short_help = true)]
+    #[setting(protects)]
     authorization_webhook_config_file: Option<Input>,
     /// API version of the webhook's SubjectAccessReviews
     #[arg(long, value_name = "VERSION", hide_short_help = true)]
     #[arg(default_value = "v1beta1", value_parser = ["v1", "v1beta1"])]
+    #[setting(protects)]
     authorization_webhook_version: String,
     /// Time to cache the webhook's "authorized" responses
     #[arg(long, value_name = "DURATION", hide_short_help = true)]

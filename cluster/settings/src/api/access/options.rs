@@ -35,11 +35,13 @@ pub struct AccessOptions {
     /// EncryptionConfiguration: the resources that are encrypted in the store, and their keys
     #[arg(long, value_name = "FILE")]
     #[setting(topic = Admission, ignored_in_tests, no_export_flag)]
+    #[setting(protects)]
     pub encryption_provider_config: Option<Input>,
     /// Read the EncryptionConfiguration again when it changes
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
     #[arg(default_value = "false", default_missing_value = "true")]
     #[setting(topic = Admission, ignored_in_tests)]
+    #[setting(protects_unless("false"))]
     encryption_provider_config_automatic_reload: bool,
     /// Queue requests by FlowSchemas; without it their number is not limited
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]

@@ -1,0 +1,68 @@
+//! The settings that a start keeps although it is not given them. A protection ends only when the user names it.
+
+use crate::{Key, Values};
+
+impl Values {
+    /// The protections among these settings that `next` does not name. One that only narrows another setting, as a
+    /// required claim does a provider of tokens, ends with that setting.
+    pub fn protections_omitted_by(&self, next: &Self) -> Self {
+        let mut omitted = self.clone().without_switched_off();
+        omitted.retain(|key| self.protects(key) && !next.is_decided(key));
+        let candidates = omitted.clone();
+        let is_met = |id: &str| {
+            let mut all = next.names().chain(candidates.names()).filter_map(Key::declaration);
+            all.any(|setting| setting.satisfies(id))
+        };
+        omitted.retain(|key| {
+            key.declaration().is_some_and(|setting| setting.requirements().all(is_met))
+        });
+        omitted
+    }
+
+    fn protects(&self, key: Key) -> bool {
+        let protection = key.declaration().and_then(|setting| setting.protection);
+        protection.zip(self.by_name.get(key.name())).is_some_and(|(protection, value)| {
+            value.items.iter().all(|item| !protection.open_values.contains(&item.as_str()))
+        })
+    }
+}
+
+#[cfg(all(test, feature = "node"))]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::Role;
+
+    fn values(line: &str) -> Values {
+        let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        Values::read(&Role::Up.command(), &words, Path::new("/")).expect(line)
+    }
+
+    #[test]
+    fn a_protection_stays_until_it_is_named() {
+        let provider = "--oidc-issuer-url=https://a --oidc-client-id=b";
+        let narrowed = &*format!("{provider} --oidc-required-claim=a=b");
+        let audit = "--audit-log-path=/log --audit-policy-file=/policy";
+        for (last, next, expected) in [
+            (
+                "--hardened --bind-address=::1 --registry",
+                "--ingress",
+                "--hardened --bind-address=::1",
+            ),
+            ("--hardened --bind-address=::1", "--hardened=false", "--bind-address=::1"),
+            ("--hardened --bind-address=::1", "--bind-address=0.0.0.0", "--hardened"),
+            ("--no-etcd-listener", "--no-etcd-listener=false", ""),
+            ("--anonymous-auth=0", "--ingress", "--anonymous-auth=false"),
+            (audit, "--ingress", audit),
+            (narrowed, provider, "--oidc-required-claim=a=b"),
+            (narrowed, "--ingress", ""),
+            // What opens the cluster is not kept.
+            ("--bind-address=0.0.0.0 --anonymous-auth --hardened=false", "--ingress", ""),
+            ("--authorization-mode=RBAC,AlwaysAllow --insecure-port=1", "--ingress", ""),
+        ] {
+            let omitted = values(last).protections_omitted_by(&values(next));
+            assert_eq!(omitted, values(expected), "{last}, then {next}");
+        }
+    }
+}
