@@ -10,7 +10,7 @@ use nix::sys::stat::{Mode, umask};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tests::{
-    Cluster, Content, Process, Up, as_nobody, built, give_to_nobody, hello_program, ip,
+    Cluster, Content, Process, Shell, Up, as_nobody, built, give_to_nobody, hello_program, ip,
     isolate_network, isolate_run, run, search_path, until, write_layers,
 };
 
@@ -190,6 +190,61 @@ fn ranges_keep_clear_of_a_vpn() {
             "{report}"
         );
     }
+}
+
+#[test]
+fn no_range_takes_an_address_that_the_host_needs() {
+    let shell = Shell::new();
+    let use_name_servers = |addresses: &str| {
+        shell.ok(&format!("printf 'nameserver %s\\n' {addresses} >resolv.conf"));
+    };
+    let link_to =
+        |address: &str| shell.ok(&format!("ip route get {address} | grep -o 'dev [a-z]*'"));
+    let ranges = || shell.ok("kubectl get node,service -o jsonpath='{..podCIDR} {..clusterIP}'");
+    use_name_servers("198.51.100.254");
+    shell.ok("mount --bind resolv.conf /etc/resolv.conf; coracle up -d --runtime containers");
+    shell.ok(
+        "kubectl create service clusterip own-dns --tcp 53 --clusterip 10.100.0.9 -n kube-system",
+    );
+    assert_eq!(ranges(), "10.244.0.0/24 10.96.0.1");
+
+    // The laptop comes to an office, and its cluster is killed, which leaves the routes.
+    use_name_servers("10.100.0.2 10.100.0.9 10.96.0.10");
+    let report = shell.run("coracle doctor --host-only").stdout;
+    assert!(report.contains("name server 10.100.0.2 lies in"), "{report}");
+    shell.ok(
+        "kill -KILL $(</var/lib/coracle/lock); flock /var/lib/coracle/lock true; coracle start",
+    );
+    assert_eq!(link_to("10.100.0.2"), "dev host");
+    for address in ["10.96.0.1", "10.96.0.10", "10.100.0.3", "10.100.0.9"] {
+        assert_eq!(link_to(address), "dev cora", "{address}");
+    }
+    use_name_servers("10.100.0.2 10.244.0.2 172.30.255.2");
+    shell.ok("coracle down; coracle start");
+    assert_eq!(link_to("10.244.0.2"), "dev host");
+    shell.ok("coracle rm");
+
+    shell.refuses("coracle up -d --cluster-cidr 10.244.0.0/16", "name server 10.244.0.2");
+    shell.ok("coracle up -d --runtime containers");
+    assert_eq!(ranges(), "10.245.0.0/24 198.19.0.1");
+    shell.ok("coracle up -d --cluster apart --isolated");
+    assert_eq!(link_to("172.30.255.2"), "dev host");
+}
+
+#[test]
+fn a_new_cluster_leaves_the_peer_of_a_connection_alone() {
+    let up = Up::containers();
+    ip("route add local 10.100.0.7/32 dev lo");
+    let listener = std::net::TcpListener::bind((tests::HOST_ADDRESS, 0)).expect("a free port");
+    let port = listener.local_addr().expect("bound").port();
+    let client = tokio::net::TcpSocket::new_v4().expect("a socket");
+    client.bind(([10, 100, 0, 7], 0).into()).expect("a local address");
+    let server = format!("{}:{port}", tests::HOST_ADDRESS).parse().expect("an address");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime");
+    let _session = runtime.block_on(client.connect(server)).expect("connected");
+    let cluster = up.start();
+    assert_eq!(cluster.field(&["service", "kubernetes"], "{.spec.clusterIP}"), "172.30.0.1");
 }
 
 #[test]

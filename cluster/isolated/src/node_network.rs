@@ -6,13 +6,14 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use local::choice::Places;
 use local::data_dir::lineage;
 use local::nodes::Roster;
 use local::{files, identity};
 use network::cidr::{DEFAULT_CLUSTER_CIDR, overlaps};
 use network::isolation::{self, NODES};
+use network::needed;
 use network::uplink::{Redirect, Uplink};
 use run_process::host::rootless;
 use settings::cluster::Settings;
@@ -92,6 +93,13 @@ async fn claim(
         {
             bail!("this copy leaves {own} to its original");
         }
+        if let Some(one) =
+            needed::configured().iter().find(|one| IpNet::V4(own).contains(&one.address))
+        {
+            bail!(
+                "this machine's {one} lies in {own}, and only a new cluster gets other addresses"
+            );
+        }
         let is_free = !taken.iter().any(|route| overlaps(route, &own)) && uplink.claim(own)?;
         return is_free.then_some(uplink).with_context(|| {
             format!("another cluster or network has {own} (see `ip route`), and only a new cluster gets other addresses")
@@ -99,6 +107,7 @@ async fn claim(
     }
     let pods = options.parts.controllers.pod_ranges().unwrap_or(DEFAULT_CLUSTER_CIDR.into());
     taken.extend([pods.ipv4, options.service_ranges.v4()]);
+    taken.extend(needed::ranges(&needed::all()));
     // Stopped clusters have no routes. Without their list, one of them may have to do without its route later.
     let clusters = Places::of_user().and_then(|places| places.list()).unwrap_or_default();
     taken.extend(clusters.iter().filter_map(|cluster| recorded(&cluster.data_dir)));

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use nix::libc;
 use nix::net::if_::if_indextoname;
 
@@ -15,6 +15,8 @@ pub const DEFAULT_CLUSTER_CIDR: Ipv4Net = range(10, 244, 16);
 /// Ranges for Services in the order of preference: kubeadm's, OpenShift's, and half of the range for
 /// benchmarks (RFC 2544). Pods get none of them by default.
 pub const SERVICE_CIDRS: [Ipv4Net; 3] = [range(10, 96, 12), range(172, 30, 16), range(198, 19, 16)];
+/// Numbers of the addresses of the Services `kubernetes` and `kube-dns` in their range.
+const BUILT_IN_SERVICES: [u32; 2] = [1, 10];
 /// Wider routes are parts of a default route, which VPN clients lay over the real one.
 const WIDEST_NETWORK: u8 = 8;
 
@@ -63,6 +65,13 @@ pub fn foreign_routes() -> io::Result<Vec<Route>> {
     Ok(routes()?.into_iter().filter(is_foreign).map(|(route, _)| route).collect())
 }
 
+/// Destinations of the routes that lead to the bridges and pods of this host's clusters.
+pub fn cluster_routes() -> io::Result<Vec<Ipv4Net>> {
+    let all = routes()?.into_iter().map(|(route, _)| route);
+    let own = all.filter(|route| Names::owner_of(&route.link).is_some());
+    Ok(own.map(|route| route.destination).collect())
+}
+
 /// 10.244.0.0/16, else the next /16 that overlaps none of `taken`: up to 10.255, then from 10.0, then 172.16 to
 /// 172.31, then 198.18. If all do, the first that only lies within a wider route: the narrower route wins.
 pub fn choose_cluster_cidr(taken: &[Ipv4Net]) -> Result<Ipv4Net, Error> {
@@ -79,6 +88,12 @@ pub fn clashes(range: &Ipv4Net, routes: &[Ipv4Net]) -> bool {
 pub fn choose_service_cidr(taken: &[Ipv4Net]) -> Ipv4Net {
     let is_free = |one: &Ipv4Net| !taken.iter().any(|route| overlaps(one, route));
     SERVICE_CIDRS.into_iter().find(is_free).unwrap_or(SERVICE_CIDRS[0])
+}
+
+/// True for the addresses of the API and of DNS in a range of Services, which they have even before they exist.
+pub fn is_built_in_service(range: IpNet, address: IpAddr) -> bool {
+    let (IpNet::V4(range), IpAddr::V4(address)) = (range, address) else { return false };
+    BUILT_IN_SERVICES.contains(&address.to_bits().wrapping_sub(range.network().to_bits()))
 }
 
 fn candidates() -> impl Iterator<Item = Ipv4Net> {

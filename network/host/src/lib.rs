@@ -33,6 +33,7 @@ pub mod loopback;
 pub mod mtu;
 mod names;
 pub mod nat;
+pub mod needed;
 pub mod netlink;
 pub mod netns;
 pub mod nftables;

@@ -32,6 +32,7 @@ mod reminders;
 mod run;
 mod settings;
 mod sources;
+mod spared;
 mod traces;
 #[cfg(test)]
 mod traffic_test;

@@ -17,7 +17,7 @@ use crate::netlink::link;
 use crate::objects::{addresses, internal_addresses};
 use crate::policy::Gate;
 use crate::views::ServiceCidr;
-use crate::{Error, LocalDns, ipvs, program, userspace};
+use crate::{Error, LocalDns, ipvs, program, spared, userspace};
 
 /// Name of the table of a proxy that has the host to itself.
 pub const TABLE: &str = "kube-proxy";
@@ -58,10 +58,13 @@ pub struct Settings {
 impl Embedding {
     /// Routes the service range to the bridge: hosts without a default route reach Services, and in no
     /// mode does a packet for the range leave the host. The route goes with the bridge.
-    pub async fn add_route(&self) -> Result<(), Error> {
+    ///
+    /// It spares the addresses on which the host depends, since a cluster keeps its range wherever its host goes.
+    pub async fn add_route(&self, client: &kube::Client) -> Result<(), Error> {
         let (ranges, bridge) = (self.service_ranges(), self.names.bridge());
+        let spared = spared::addresses(client, &ranges).await;
         let add = move |range| {
-            link::append_route(range, &bridge).map_err(Error::io(format!("route {range}")))
+            link::append_route(range, &spared, &bridge).map_err(Error::io(format!("route {range}")))
         };
         program::on_node(move || ranges.into_iter().try_for_each(add)).await
     }

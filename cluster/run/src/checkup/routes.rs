@@ -3,8 +3,9 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use network::cidr::{self, overlaps};
+use network::needed::{self, Needed};
 use settings::cluster::kept_ranges::service_range_of;
 
 use super::finding::Finding;
@@ -36,8 +37,16 @@ pub fn check(data_dir: &Path, network: Option<&PodNetwork>) -> Vec<Finding> {
 
 /// Warnings about addresses that the cluster takes from the host.
 pub fn shadowed(data_dir: &Path, network: &PodNetwork) -> Vec<Finding> {
-    match cidr::foreign_routes() {
-        Ok(routes) => judge(network.cluster_cidr, service_range_of(data_dir), &routes),
+    let pods = network.cluster_cidr;
+    let services = service_range_of(data_dir);
+    let found = cidr::foreign_routes().and_then(|routes| {
+        let own_routes = cidr::cluster_routes()?;
+        let needed = needed::configured().into_iter();
+        let taken = needed.filter_map(|one| judge_needed(one, pods, services, &own_routes));
+        Ok(judge(pods, services, &routes).into_iter().chain(taken).collect())
+    });
+    match found {
+        Ok(findings) => findings,
         Err(error) => {
             vec![Finding::warning(
                 CHECK,
@@ -46,6 +55,28 @@ pub fn shadowed(data_dir: &Path, network: &PodNetwork) -> Vec<Finding> {
             )]
         }
     }
+}
+
+/// A warning if the host has come to need an address of the cluster since its start. `own_routes` lead to clusters.
+fn judge_needed(
+    one: Needed,
+    pods: Ipv4Net,
+    services: Ipv4Net,
+    own_routes: &[Ipv4Net],
+) -> Option<Finding> {
+    let has_it = |range: &Ipv4Net| IpNet::V4(*range).contains(&one.address);
+    let range = [pods, services].into_iter().find(has_it)?;
+    if !own_routes.iter().any(has_it) || cidr::is_built_in_service(services.into(), one.address) {
+        return None;
+    }
+    let cause = format!(
+        "this host's {one} lies in the cluster's range {range}, so its packets go to the cluster"
+    );
+    Some(Finding::warning(
+        CHECK,
+        cause,
+        "coracle down && coracle start  # unless the cluster serves that address",
+    ))
 }
 
 fn judge(pods: Ipv4Net, services: Ipv4Net, routes: &[cidr::Route]) -> Vec<Finding> {

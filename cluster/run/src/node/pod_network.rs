@@ -11,6 +11,7 @@ use anyhow::Context;
 use controller_manager::PodRanges;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use network::cidr::{clashes, overlaps};
+use network::needed::{self, Needed};
 use network::{Names, forwarding, ipv6, node_netns};
 use run_process::host::lock::HostLock;
 use run_process::stop::Grace;
@@ -54,7 +55,7 @@ impl PodNetwork {
         let (_lock, others) =
             locked.await.context("waiting for other clusters on this host was interrupted")??;
         clean::remove_dead(others).await;
-        let routes = match &kept {
+        let mut routes = match &kept {
             // The routes of CNI plug-ins, which outlast their pods, cannot be told from others.
             _ if uses_cni => Vec::new(),
             // A further node has its address before it starts.
@@ -66,6 +67,16 @@ impl PodNetwork {
             Some(kept) => kept.foreign_routes().await?,
             None => [routes().await?, assigned.reserved.clone()].concat(),
         };
+        // Without root, the pods' routes are not the host's.
+        if !uses_cni && !is_further && !node_netns::is_separate() {
+            let is_free_choice = kept.is_none()
+                && inherited.is_none()
+                && assigned.cluster.is_none()
+                && assigned.own.is_none();
+            let needed = if is_free_choice { needed::all() } else { needed::configured() };
+            Choice(assigned).check_flag(kept.as_ref(), &needed)?;
+            routes.extend(needed::ranges(&needed));
+        }
         // A copy that replaces its original keeps the addresses.
         let former = kept.as_ref().or(inherited.as_ref().filter(|one| one.is_free(&routes)));
         let takeover = Choice(assigned).takeover(&routes)?;
@@ -218,6 +229,19 @@ fn is_taken(cidr: Ipv4Net, routes: &[Ipv4Net]) -> bool {
 struct Choice<'a>(&'a AssignedRanges);
 
 impl Choice<'_> {
+    /// Refuses a `--cluster-cidr` with an address that the host needs. A node that has run is judged by its own part.
+    fn check_flag(&self, kept: Option<&PodNetwork>, needed: &[Needed]) -> anyhow::Result<()> {
+        let Some(flag) = self.0.cluster.filter(|_| self.0.own.is_none()) else { return Ok(()) };
+        let is_taken = |one: &&Needed| {
+            flag.iter().any(|range| range.contains(&one.address))
+                && kept.is_none_or(|kept| IpNet::V4(kept.pod_cidr).contains(&one.address))
+        };
+        if let Some(one) = needed.iter().find(is_taken) {
+            anyhow::bail!("--cluster-cidr {flag} contains this host's {one}: choose another");
+        }
+        Ok(())
+    }
+
     /// The return to the cluster's own range, if it is due and possible. A cluster on one host can do without it.
     fn takeover(&self, routes: &[Ipv4Net]) -> anyhow::Result<Option<Takeover>> {
         let Some(takeover) = self.0.takeover else { return Ok(None) };

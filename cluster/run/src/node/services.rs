@@ -50,7 +50,7 @@ impl Ways {
             stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await?;
         opened.cancel();
         let cluster = stop.run_until_cancelled(embedding.with_service_ranges(&client)).await?;
-        add_route(&cluster, &arguments).await;
+        add_route(&cluster, &client, &arguments).await;
         let (config, overriding) = arguments.over(config_map.subscribe());
         let pages = proxy::Pages::default();
         let serving = ports.serve(pages.clone(), config.clone(), stop.clone());
@@ -121,11 +121,11 @@ pub async fn close_pods(client: Client, runtime_dir: &Path, arguments: &ProxyArg
 }
 
 /// A copy adds none, because the host's connections to cluster IPs are meant for its original.
-pub async fn add_route(cluster: &Embedding, arguments: &ProxyArguments) {
+pub async fn add_route(cluster: &Embedding, client: &Client, arguments: &ProxyArguments) {
     if arguments.is_copy() {
         return;
     }
-    if let Err(error) = cluster.add_route().await {
+    if let Err(error) = cluster.add_route(client).await {
         tracing::warn!(%error, "this host does not reach cluster IPs");
     }
 }

@@ -147,7 +147,8 @@ impl Services {
         (embedding.service_range, embedding.ipv6_service_range) =
             (self.ranges.v4(), self.ranges.get().v6());
         if !self.options.no_proxy {
-            add_route(&embedding, &self.options.proxy).await;
+            let client = (cluster.connector)(Identity::new(proxy::USER, &["system:authenticated"]));
+            add_route(&embedding, &client, &self.options.proxy).await;
         }
         if self.confines_node_ports {
             let bridge = IpAddr::from(network::ipam::gateway(embedding.pod_range));

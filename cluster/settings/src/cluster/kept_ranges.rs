@@ -25,7 +25,7 @@ const DNS_OFFSET: u32 = 10;
 #[derive(Clone, Debug, Declared)]
 pub struct RangeOption {
     /// Addresses of Services: an IPv4 range, and for dual stack an IPv6 one, which can be added later
-    /// [default: as at the last start, or 10.96.0.0/12 unless this host routes a part of it]
+    /// [default: as at the last start, or 10.96.0.0/12 unless this host uses a part of it]
     #[arg(long, alias = "service-cidr", value_name = "CIDR[,CIDR]", value_parser = parse)]
     #[setting(scope = EachNode, topic = Network, effect = Lasting)]
     #[setting(file = One("networking.serviceSubnet"), no_export_flag)]

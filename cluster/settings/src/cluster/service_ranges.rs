@@ -7,6 +7,7 @@ use apiserver::ServiceRanges;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 use network::cidr::{self, DEFAULT_CLUSTER_CIDR, overlaps};
+use network::{isolation, needed};
 
 use super::kept_ranges::{FLAG, SERVICE_CIDR, read, write};
 use super::options::Settings;
@@ -20,14 +21,16 @@ fn choose(options: &Settings, data_dir: &Path) -> anyhow::Result<Option<ServiceR
     }
     let routes = cidr::foreign_routes().context("cannot read this host's routes")?;
     let pods = options.parts.controllers.cluster_cidr.map(|pods| pods.ipv4);
-    let taken = Vec::from_iter(routes.iter().map(|route| route.destination).chain(pods));
+    let mut taken = Vec::from_iter(routes.iter().map(|route| route.destination).chain(pods));
+    // Rootless and isolated clusters have their Services in a network namespace, which takes nothing from the host.
+    if rustix::process::geteuid().is_root() && !options.is_isolated() && !isolation::is_inside() {
+        taken.extend(needed::ranges(&needed::all()));
+    }
     let chosen = cidr::choose_service_cidr(&taken);
     if chosen == SERVICE_CIDR {
         return Ok(None);
     }
-    tracing::info!(
-        "this host routes addresses of {SERVICE_CIDR}, so Services get {chosen} ({FLAG})"
-    );
+    tracing::info!("this host uses addresses of {SERVICE_CIDR}, so Services get {chosen} ({FLAG})");
     write(data_dir, chosen.into())?;
     Ok(Some(chosen.into()))
 }

@@ -8,7 +8,7 @@ use ipnet::Ipv4Net;
 use super::link::RANGE;
 use super::packet::Kind;
 use crate::isolation::{MACHINE, RESOLVERS, nodes};
-use crate::{interfaces, mtu};
+use crate::{interfaces, mtu, needed};
 
 const DNS_PORT: u16 = 53;
 const RESOLV_CONF: &str = "/etc/resolv.conf";
@@ -94,7 +94,7 @@ fn machine_address() -> Option<IpAddr> {
 /// Fewer servers take turns, so that each of the nodes' resolvers answers.
 fn name_server(resolv_conf: &str, index: usize) -> Option<SocketAddr> {
     let server = |line: &str| {
-        let word = line.trim_start().strip_prefix("nameserver")?.split_whitespace().next()?;
+        let word = needed::name_server_word(line)?;
         let Some((address, link)) = word.split_once('%') else {
             return Some(SocketAddr::new(word.parse().ok()?, DNS_PORT));
         };

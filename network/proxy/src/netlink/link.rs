@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use base::order::CollectOrdered;
 use ipnet::{IpNet, Ipv4Net};
 use network::link::{self, Link, named};
 use network::netlink::{APPEND, CREATE, Message, Socket, tolerate};
-use network::{interfaces, route};
+use network::{Names, interfaces, needed, route};
 use nix::errno::Errno;
 use nix::libc;
 use nix::net::if_::if_nametoindex;
@@ -37,20 +37,33 @@ pub fn set_alias(link: &str, alias: &str) -> io::Result<()> {
     execute(named(libc::RTM_SETLINK, 0, link).bytes(libc::IFLA_IFALIAS, alias.as_bytes()))
 }
 
-/// Routes a range to a link, behind the routes that it has already. Idempotent.
-pub fn append_route(range: IpNet, link: &str) -> io::Result<()> {
-    let route = route::to_link(range, if_nametoindex(link)?, CREATE | APPEND);
-    tolerate(&[Errno::EEXIST], execute(route))
+/// Routes a range to a link, behind the routes that it has already. The addresses in `spared` keep the host's own
+/// route. Idempotent.
+pub fn append_route(range: IpNet, spared: &[IpAddr], link: &str) -> io::Result<()> {
+    let index = if_nametoindex(link)?;
+    for part in needed::without(range, spared) {
+        tolerate(&[Errno::EEXIST], execute(route::to_link(part, index, CREATE | APPEND)))?;
+    }
+    // A link that has outlived an earlier start may have a route that covers them.
+    for address in spared {
+        let covering = std::iter::successors(Some(IpNet::from(*address)), IpNet::supernet);
+        for part in covering.take_while(|part| range.contains(part)) {
+            tolerate(&[Errno::ESRCH], execute(route::delete_to_link(part, index)))?;
+        }
+    }
+    Ok(())
 }
 
-/// The link of the first route for exactly this range.
+/// The link of the first route for exactly this range, or of a cluster's route for a part of it.
 pub fn route_of(range: Ipv4Net) -> Option<String> {
-    let wanted = [range.network(), range.netmask()]
-        .map(|address| format!("{:08X}", u32::from_ne_bytes(address.octets())));
+    let address =
+        |hex: &str| Some(Ipv4Addr::from(u32::from_str_radix(hex, 16).ok()?.to_ne_bytes()));
     std::fs::read_to_string("/proc/thread-self/net/route").ok()?.lines().find_map(|line| {
         let columns: Vec<_> = line.split_whitespace().collect();
         let [link, destination, _, _, _, _, _, mask, ..] = columns[..] else { return None };
-        (wanted == [destination, mask]).then(|| link.to_owned())
+        let routed = Ipv4Net::with_netmask(address(destination)?, address(mask)?).ok()?;
+        let is_part = range.contains(&routed) && Names::owner_of(link).is_some();
+        (routed == range.trunc() || is_part).then(|| link.to_owned())
     })
 }
 
