@@ -248,6 +248,26 @@ fn a_new_cluster_leaves_the_peer_of_a_connection_alone() {
 }
 
 #[test]
+fn pods_start_beside_mounts_whose_names_are_not_utf8() {
+    isolate_run();
+    let files = tempfile::tempdir().expect("a temporary directory");
+    // One is the host's, and the other is what a link leads a `subPath` to.
+    let script = r#"cd "$1"; name=$(printf 'B\374ro'); mkdir "$name" "/run/$name"; echo old >"$name/page"
+        ln -s "$name" current; mount -t tmpfs "$name" "/run/$name""#;
+    shell(script, files.path());
+    let cluster = Up::containers().start();
+    let mount = json!({"name": "files", "mountPath": "/site", "subPath": "current"});
+    let spec = json!({
+        "containers": [{"name": "main", "image": "coracle/hello:1", "volumeMounts": [mount]}],
+        "volumes": [{"name": "files", "hostPath": {"path": files.path()}}],
+    });
+    start_pod(&cluster, "archive", "coracle/hello:1", &spec);
+    start_pod(&cluster, "bystander", "coracle/hello:1", &json!({}));
+    assert_eq!(cluster.kubectl(&["exec", "archive", "--", "cat", "/site/page"]).ok().trim(), "old");
+    cluster.kubectl(&["delete", "pod", "archive"]).ok();
+}
+
+#[test]
 fn the_limit_of_open_files_is_raised() {
     let directory = tempfile::tempdir().expect("made");
     let up = Up::bare().command(directory.path());

@@ -91,7 +91,8 @@ pub fn container_processes(container_id: &str) -> Vec<i32> {
 }
 
 fn mounts(data_dir: &Path) -> Vec<String> {
-    let table = fs::read_to_string("/proc/thread-self/mountinfo").expect("readable");
+    let table = fs::read("/proc/thread-self/mountinfo").expect("readable");
+    let table = String::from_utf8_lossy(&table);
     let points = table.lines().filter_map(|line| line.split(' ').nth(4));
     points.filter(|point| Path::new(point).starts_with(data_dir)).map(str::to_owned).collect()
 }

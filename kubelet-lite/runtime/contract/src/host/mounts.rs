@@ -1,5 +1,7 @@
 //! The mount table, and the removal of directories that hold mounts.
 
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -20,10 +22,10 @@ pub fn unmount(path: &Path) -> io::Result<()> {
 pub fn mounts_below(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let table = fs::read("/proc/self/mountinfo")
         .map_err(|error| io::Error::other(format!("/proc/self/mountinfo: {error}")))?;
-    let mut below: Vec<PathBuf> = String::from_utf8_lossy(&table)
-        .lines()
-        .filter_map(|line| line.split(' ').nth(4))
-        .map(|point| PathBuf::from(unescape(point)))
+    let mut below: Vec<PathBuf> = table
+        .split(|byte| *byte == b'\n')
+        .filter_map(|line| line.split(|byte| *byte == b' ').nth(4))
+        .map(unescape)
         .filter(|point| point.starts_with(directory))
         .collect();
     below.order();
@@ -32,11 +34,19 @@ pub fn mounts_below(directory: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Decodes the octal escapes of blanks and backslashes in the mount table.
-fn unescape(point: &str) -> String {
-    ["\\040", "\\011", "\\012", "\\134"]
-        .iter()
-        .zip([" ", "\t", "\n", "\\"])
-        .fold(point.to_owned(), |text, (escape, plain)| text.replace(escape, plain))
+fn unescape(mut rest: &[u8]) -> PathBuf {
+    let mut bytes = Vec::new();
+    loop {
+        let (byte, after) = match rest {
+            [b'\\', high @ b'0'..=b'3', middle @ b'0'..=b'7', low @ b'0'..=b'7', after @ ..] => {
+                ((high - b'0') * 64 + (middle - b'0') * 8 + (low - b'0'), after)
+            }
+            [byte, after @ ..] => (*byte, after),
+            [] => return OsString::from_vec(bytes).into(),
+        };
+        bytes.push(byte);
+        rest = after;
+    }
 }
 
 /// Removes a directory with all mounts in it. Never descends into a mount that stays. Idempotent.
@@ -61,6 +71,7 @@ mod tests {
 
     #[test]
     fn the_mount_table_is_unescaped() {
-        assert_eq!(unescape("/a\\040b\\134c"), "/a b\\c");
+        let point = unescape(b"/a\\040b\\134c\xfc");
+        assert_eq!(point.into_os_string().into_vec(), b"/a b\\c\xfc");
     }
 }
