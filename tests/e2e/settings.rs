@@ -193,6 +193,19 @@ fn a_protection_ends_only_when_it_is_named() {
 }
 
 #[test]
+fn a_flag_in_the_unit_of_kubeadms_kubelet_is_named() {
+    let shell = Shell::new().with_data_dir("data");
+    shell.ok(
+        r"mkdir -p /etc/systemd/system; cd /etc/systemd/system; mkdir -p kubelet.service.d coracle-server.service.d
+        touch coracle-server.service.d/kubelet.conf; cd kubelet.service.d
+        printf '[Service]\nExecStart=/usr/bin/kubelet --max-pods=50\n' >10-kubeadm.conf
+        printf '[Service]\nExecStart=\nExecStart=systemctl is-active coracle-server\n' >99-coracle.conf",
+    );
+    let log = run_once(&shell, "server --runtime none --advertise-address 127.0.0.1");
+    assert!(log.contains("have no effect: --max-pods;"), "{log}");
+}
+
+#[test]
 fn a_restore_names_the_settings_that_it_cannot_bring_back() {
     let shell = Shell::new().with_data_dir("data");
     let server = "server --runtime none --advertise-address 127.0.0.1";

@@ -150,7 +150,9 @@ fn resolve_and_serve<T: OfRole>(
     given: Given<T>,
     role: fn(&Record) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    serve(&given.resolve()?.record, role)
+    let record = given.resolve()?.record;
+    compat::kubeadm::warn_of_unit_flags(&record);
+    serve(&record, role)
 }
 
 /// Starts the logging too.

@@ -17,7 +17,9 @@ pub(crate) mod process;
 mod reset;
 mod server_check;
 mod translate;
+mod unit_flags;
 
 pub use self::command::{Command, run};
 pub use self::config::yaml;
 pub use self::discovery::join_command;
+pub use self::unit_flags::warn_of_unit_flags;

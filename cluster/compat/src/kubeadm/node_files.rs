@@ -22,15 +22,15 @@ use crate::UNIT_DIRECTORIES;
 const MARK: &str = "# Written by Coracle's `init` or `join`; `reset` removes it.\n";
 const DIRECTORY: &str = "/var/lib/kubelet";
 const CONFIG: &str = "/var/lib/kubelet/config.yaml";
-const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
+pub const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 /// The files with the kubelet's extra flags in Debian's and Red Hat's packages.
-const EXTRA_FLAGS: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
+pub const EXTRA_FLAGS: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 
 fn in_units(name: &str) -> PathBuf {
     Path::new(UNIT_DIRECTORIES[0]).join(name)
 }
 
-fn unit_files(role: &str) -> [PathBuf; 3] {
+pub fn unit_files(role: &str) -> [PathBuf; 3] {
     [
         "kubelet.service",
         "kubelet.service.d/99-coracle.conf",
