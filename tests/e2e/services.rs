@@ -129,6 +129,29 @@ fn a_service_answers_in_every_mode_and_leaves_nothing() {
 }
 
 #[test]
+fn services_of_the_mode_userspace_share_their_ports_with_the_ingress() {
+    let up = Up::containers().on_all_addresses().arg("--ingress");
+    let mut cluster = up.arg("--kube-proxy-arg=proxy-mode=userspace").start();
+    let service = expose(&cluster);
+    pod(&cluster, "a");
+    kubectl(&cluster, "create ingress hello --rule=hello.example/*=hello:80");
+    let check = |cluster: &Cluster| {
+        curl_finds("userspace", "127.0.0.1:10249/proxyMode");
+        answered_by(&service, &["a"]);
+        let authority = cluster.data_dir.join("pki/ca.crt");
+        curl_finds("\nok", &format!("--cacert {} https://10.96.0.1/livez", authority.display()));
+        curl_finds("200 OK", &format!("-H Host:hello.example {HOST_ADDRESS}"));
+        assert!(!kubectl(cluster, "get events -A").contains("FailedToListen"));
+        let taken = TcpListener::bind("0.0.0.0:80").map(drop).map_err(|error| error.kind());
+        assert_eq!(taken, Err(ErrorKind::AddrInUse));
+    };
+    check(&cluster);
+    cluster.stop();
+    cluster.restart();
+    check(&cluster);
+}
+
+#[test]
 fn two_clusters_share_a_host() {
     let mut clusters = [Up::containers().start(), Up::containers().start()];
     let mut pods = vec![];

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use network::handover::Sockets;
+use nix::sys::socket::{setsockopt, sockopt};
 use proxy::edge::{HTTP, HTTPS, NodePort};
 use run_data_plane::Legacy;
 use run_process::endpoint::Address;
@@ -100,6 +101,9 @@ impl IngressPorts {
             } else {
                 port.bind(all, inherited, last, runtime_dir, &mut bound.notes).await?
             };
+            // In the mode `userspace`, Services listen on the same ports of their own addresses. The option comes
+            // after the bind, so that a second cluster's Ingress still finds the port in use.
+            setsockopt(&*socket, sockopt::ReusePort, &true)?;
             bound.sockets.insert(NodePort::socket_name(port.usual), socket);
             bound.numbers.push(NodePort { usual: port.usual, bound: at.port() });
             let url = match at.ip().is_unspecified() {

@@ -88,7 +88,10 @@ impl Listeners {
             let addresses = settings.listen_addresses(frontend.family()).into_iter();
             addresses.map(|address| bind(frontend.at(address))).collect::<io::Result<_>>()?
         } else {
-            vec![node_netns::open(move || bind(frontend))?]
+            // A load balancer on loopback leaves a port to the program that has it.
+            let is_shared = settings.embedding.is_some() && !frontend.address.ip().is_loopback();
+            let port = if is_shared { Port::BesideIngress } else { Port::Exclusive };
+            vec![node_netns::open(move || bind_port(frontend, port))?]
         };
         let balancer = Balancer::new(route.clone(), settings.pod_range(frontend.family()));
         let gate =
@@ -132,7 +135,18 @@ fn most_sockets() -> usize {
     MAX_SOCKETS.min(Room::most_descriptors(Purpose::Services) / 3)
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Port {
+    Exclusive,
+    /// The Ingress may listen on the same TCP port of all addresses. The kernel prefers the socket with an address.
+    BesideIngress,
+}
+
 pub fn bind(frontend: Frontend) -> io::Result<OwnedFd> {
+    bind_port(frontend, Port::Exclusive)
+}
+
+fn bind_port(frontend: Frontend, port: Port) -> io::Result<OwnedFd> {
     let kind = match frontend.protocol {
         Protocol::Tcp => SockType::Stream,
         Protocol::Udp => SockType::Datagram,
@@ -144,6 +158,9 @@ pub fn bind(frontend: Frontend) -> io::Result<OwnedFd> {
     let fd = socket::socket(family, kind, SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK, None)?;
     // With UDP the option would let two programs share the port.
     setsockopt(&fd, sockopt::ReuseAddr, &(kind == SockType::Stream))?;
+    if kind == SockType::Stream && port == Port::BesideIngress {
+        setsockopt(&fd, sockopt::ReusePort, &true)?;
+    }
     if frontend.address.is_ipv6() {
         setsockopt(&fd, sockopt::Ipv6V6Only, &true)?;
         // A new IPv6 address is tentative for a moment.
