@@ -68,8 +68,8 @@ const BLOCKS: [(&str, &[(&str, &str)]); 3] = [
     ("socket-options", &SOCKET_BLOCK),
 ];
 
-/// Keys of earlier versions, some of them still in etcd's sample file. etcd ignores them.
-const OBSOLETE: [&str; 8] = [
+/// Keys of etcd 3.0 to 3.6 that have no flag here. etcd 3.7 ignores them.
+const OBSOLETE: &[&str] = &[
     "proxy",
     "proxy-failure-wait",
     "proxy-refresh-interval",
@@ -78,6 +78,15 @@ const OBSOLETE: [&str; 8] = [
     "proxy-read-timeout",
     "enable-v2",
     "rpc-max-size",
+    "debug",
+    "log-output",
+    "log-package-levels",
+    "next-cluster-version-compatible",
+    "experimental-backend-bbolt-freelist-type",
+    "experimental-enable-v2v3",
+    "experimental-snapshot-catch-up-entries",
+    "client-transport-security.ca-file",
+    "peer-transport-security.ca-file",
 ];
 
 /// Settings of a file, and its keys that are refused or have no effect.
@@ -96,11 +105,9 @@ pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
     })?;
     let mut contents = Contents::default();
     for (key, node) in root {
-        let (line, name) = (node.line, key.to_ascii_lowercase());
+        let name = key.to_ascii_lowercase();
         if let Some((_, keys)) = BLOCKS.iter().find(|(block, _)| *block == name) {
             contents.read_block(path, &key, keys, node);
-        } else if OBSOLETE.contains(&name.as_str()) {
-            contents.findings.ignore(format!("{key} ({path}, line {line})"));
         } else {
             let flag =
                 flags::find(&name).filter(|flag| !["config-file", "version"].contains(&flag.name));
@@ -133,6 +140,10 @@ impl Contents {
         let line = node.line;
         let read = match flag {
             Some(flag) => entry(path, flag, key, line, node.value),
+            None if OBSOLETE.contains(&key.to_ascii_lowercase().as_str()) => {
+                self.findings.ignore(format!("{key} ({path}, line {line})"));
+                return;
+            }
             None => Err(FileError::Unknown { path: path.to_owned(), key, line }),
         };
         self.entries.extend(self.findings.check("", read).flatten());
@@ -251,6 +262,25 @@ mod tests {
         ];
         assert_eq!(read, expected.map(|(name, text, line)| (name, text.to_owned(), line)));
         assert!(pairs("").is_empty() && pairs("# nothing\n").is_empty());
+    }
+
+    #[test]
+    fn a_removed_key_gets_a_warning() {
+        let text = "debug: false\nLog-Output: default\nlog-package-levels:\n\
+                    client-transport-security:\n  ca-file: a\n\
+                    peer-transport-security:\n  ca-file:\n";
+        let contents = read("x", text).expect("valid");
+        assert!(contents.entries.is_empty());
+        let warning = contents.findings.finish().expect("accepted").warning().expect("a warning");
+        for key in [
+            "debug (x, line 1)",
+            "Log-Output (x, line 2)",
+            "log-package-levels",
+            "client-transport-security.ca-file (x, line 5)",
+            "peer-transport-security.ca-file",
+        ] {
+            assert!(warning.contains(key), "{key} in {warning}");
+        }
     }
 
     #[test]

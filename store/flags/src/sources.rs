@@ -66,6 +66,11 @@ pub enum SourceError {
     NotBoolean(String, &'static str),
     #[error("{0:?} is not a valid flag")]
     Stray(String),
+    #[error(
+        "`etcd {0}` is not supported: give clients the members' URLs, or run etcd's own `etcd {0}` \
+         in front of them"
+    )]
+    Proxy(String),
     #[error("argument {0:?} is not valid UTF-8")]
     NotText(String),
     #[error(transparent)]
@@ -88,6 +93,11 @@ impl fmt::Display for Hint {
 /// Parses arguments in the syntax of Go's flags: `-name value`,
 /// `--name=value`, switches without a value, the last of equal flags counts.
 pub fn arguments(arguments: &[String]) -> Result<Invocation, SourceError> {
+    if let Some(command) = arguments.first()
+        && matches!(command.as_str(), "grpc-proxy" | "gateway")
+    {
+        return Err(SourceError::Proxy(command.clone()));
+    }
     let mut raw = Raw::default();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
@@ -262,6 +272,18 @@ mod tests {
         assert_eq!(refusal(&["--name"]), "flag --name needs a value");
         assert_eq!(refusal(&["--pre-vote", "false"]), "\"false\" is not a valid flag");
         assert!(refusal(&["--pre-vote=maybe"]).contains("maybe"));
+    }
+
+    #[test]
+    fn etcds_proxies_are_refused_by_name() {
+        for command in ["grpc-proxy", "gateway"] {
+            let refusal = refusal(&[command, "start", "--endpoints=a:2379"]);
+            assert!(
+                refusal.starts_with(&format!("`etcd {command}` is not supported")),
+                "{refusal}"
+            );
+        }
+        assert_eq!(run(&["--name", "gateway"]).given["name"].text, "gateway");
     }
 
     #[test]
