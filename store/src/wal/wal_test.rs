@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
 
 use base::task::handoff;
 use openraft::EntryPayload;
@@ -13,7 +14,7 @@ use tokio::sync::watch;
 
 use super::record::{HEADER, Record};
 use super::recovery::{Recovered, WalError, recover};
-use super::writer::{Done, FlushedCallback, Options, Wal};
+use super::writer::{Done, FlushedCallback, Options, SLOW_SYNC, Wal};
 use super::{record, segment};
 use crate::disk::{Disk, DiskFile, OsDisk};
 use crate::raft::types::*;
@@ -246,26 +247,27 @@ async fn a_segment_that_was_only_begun_is_dropped() {
 }
 
 /// A disk whose syncs fail after some number of them.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 struct FailingDisk {
     syncs_left: Arc<AtomicI64>,
+    sync_time: Duration,
 }
 
 #[derive(Debug)]
 struct FailingFile {
     file: Box<dyn DiskFile>,
-    syncs_left: Arc<AtomicI64>,
+    disk: FailingDisk,
 }
 
 impl Disk for FailingDisk {
     fn create(&self, path: &Path, length: u64) -> io::Result<Box<dyn DiskFile>> {
         let file = OsDisk.create(path, length)?;
-        Ok(Box::new(FailingFile { file, syncs_left: Arc::clone(&self.syncs_left) }))
+        Ok(Box::new(FailingFile { file, disk: self.clone() }))
     }
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let file = OsDisk.open(path)?;
-        Ok(Box::new(FailingFile { file, syncs_left: Arc::clone(&self.syncs_left) }))
+        Ok(Box::new(FailingFile { file, disk: self.clone() }))
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
@@ -283,7 +285,8 @@ impl DiskFile for FailingFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        if self.syncs_left.fetch_sub(1, Ordering::Relaxed) > 0 {
+        std::thread::sleep(self.disk.sync_time);
+        if self.disk.syncs_left.fetch_sub(1, Ordering::Relaxed) > 0 {
             self.file.sync()
         } else {
             Err(io::Error::other("the disk is gone"))
@@ -292,10 +295,25 @@ impl DiskFile for FailingFile {
 }
 
 #[tokio::test]
+async fn a_slow_sync_is_logged() {
+    let log = tempfile::NamedTempFile::new().expect("a file is made");
+    // Global, because the writer has a thread of its own.
+    tracing_subscriber::fmt().with_writer(log.reopen().expect("it opens")).init();
+    let dir = LogDir::new();
+    let disk = FailingDisk { syncs_left: Arc::new(i64::MAX.into()), sync_time: SLOW_SYNC };
+    let options = Options { disk: Arc::new(disk), ..options(dir.path()) };
+    let recovered = recover(dir.path(), options).expect("the log is readable");
+    write(&recovered.wal, vec![entry(1, 0, 10)]).await;
+    recovered.wal.stop().await;
+    let log = std::fs::read_to_string(log).expect("it is text");
+    assert!(log.contains("slow fdatasync"), "{log}");
+}
+
+#[tokio::test]
 async fn a_failed_sync_is_final() {
     let dir = LogDir::new();
     let syncs_left = Arc::new(AtomicI64::new(3));
-    let disk = Arc::new(FailingDisk { syncs_left: Arc::clone(&syncs_left) });
+    let disk = Arc::new(FailingDisk { syncs_left: Arc::clone(&syncs_left), ..Default::default() });
     let options = Options { disk, ..options(dir.path()) };
     let failed = options.failed.subscribe();
     let wal = recover(dir.path(), options).expect("an empty log is readable").wal;
@@ -319,7 +337,7 @@ async fn what_was_read_is_synced_before_it_is_used() {
     let wal = reopen(dir.path()).wal;
     write(&wal, vec![entry(1, 0, 10)]).await;
     wal.stop().await;
-    let disk = Arc::new(FailingDisk { syncs_left: Arc::default() });
+    let disk = Arc::new(FailingDisk::default());
     let outcome = recover(dir.path(), Options { disk, ..options(dir.path()) });
     assert!(matches!(outcome, Err(WalError::Io { action: "sync", .. })), "{outcome:?}");
 }
@@ -328,7 +346,7 @@ async fn what_was_read_is_synced_before_it_is_used() {
 async fn a_member_whose_disk_fails_says_so_and_stops_writing() {
     let dir = crate::scratch::in_memory();
     let syncs_left = Arc::new(AtomicI64::new(1000));
-    let disk = Arc::new(FailingDisk { syncs_left: Arc::clone(&syncs_left) });
+    let disk = Arc::new(FailingDisk { syncs_left: Arc::clone(&syncs_left), ..Default::default() });
     let config =
         crate::Config { data_dir: Some(dir.path().join("store")), disk, ..Default::default() };
     let store = crate::Embedded::open(config).await.expect("the store opens");

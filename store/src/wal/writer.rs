@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use base::metrics::Histogram;
 use base::task::handoff;
@@ -38,6 +39,9 @@ const GROUP_BYTES: usize = 4 << 20;
 
 /// The encoding buffer is kept for the next group up to this size.
 const KEPT_BUFFER_BYTES: usize = 2 << 20;
+
+/// Longer syncs are logged, as in etcd.
+pub(super) const SLOW_SYNC: Duration = Duration::from_secs(1);
 
 /// Settings of a WAL.
 #[derive(Clone, Debug)]
@@ -506,7 +510,11 @@ impl Writer {
         if self.options.fsync {
             let began = std::time::Instant::now();
             position.file.sync()?;
-            self.sync_times.record(began.elapsed());
+            let took = began.elapsed();
+            self.sync_times.record(took);
+            if took > SLOW_SYNC {
+                tracing::warn!(?took, expected = ?SLOW_SYNC, "slow fdatasync");
+            }
         }
         if let (Some(mark), Some(segment)) = (&mut self.mark, self.segments.last()) {
             mark.set(SyncedPosition {
