@@ -72,7 +72,7 @@ pub async fn txn(run: &Run, arguments: &Txn) -> anyhow::Result<()> {
     let announce = |list: &str| {
         if arguments.interactive { line(list) } else { Ok(()) }
     };
-    let request = txn::read(crate::stdin::text()?, announce)?;
+    let request = txn::read(crate::stdin::text, announce)?;
     let response = within(run.timeout, run.session().await?.kv().txn(request)).await?;
     run.printer.print(&Answer::Txn(&response))
 }

@@ -16,7 +16,7 @@ mod compare;
 mod operation;
 mod words;
 
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use store_proto::etcdserverpb as pb;
 
@@ -28,17 +28,20 @@ use crate::failure::{Failure, Kind};
 const LISTS: [&str; 3] =
     ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
 
-/// Reads a transaction. Calls `announce` with the name of each list before reading it. Errors name the
-/// line.
-pub fn read(
-    input: impl BufRead,
+/// Reads a transaction. Calls `announce` with the name of each list before reading it, and only then
+/// `open`, which may wait for the first bytes. Errors name the line.
+pub fn read<R: BufRead>(
+    open: impl FnOnce() -> io::Result<R>,
     announce: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<pb::TxnRequest> {
     let mut txn = pb::TxnRequest::default();
-    let mut lines = input.lines();
+    announce(LISTS[0])?;
+    let mut lines = open()?.lines();
     let mut number = 0;
     for (list, name) in LISTS.iter().enumerate() {
-        announce(name)?;
+        if list > 0 {
+            announce(name)?;
+        }
         loop {
             number += 1;
             let Some(line) = lines.next().transpose()? else {
@@ -72,7 +75,22 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> anyhow::Result<pb::TxnRequest> {
-        read(text.as_bytes(), |_| Ok(()))
+        read(|| Ok(text.as_bytes()), |_| Ok(()))
+    }
+
+    #[test]
+    fn the_first_prompt_does_not_wait_for_input() {
+        let prompts = std::cell::Cell::new(0);
+        let open = || {
+            assert_eq!(prompts.get(), 1);
+            Ok(&b"\n\n\n"[..])
+        };
+        let announce = |_: &str| {
+            prompts.set(prompts.get() + 1);
+            Ok(())
+        };
+        read(open, announce).expect("well formed");
+        assert_eq!(prompts.get(), 3);
     }
 
     #[test]
