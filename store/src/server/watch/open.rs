@@ -53,6 +53,8 @@ pub(super) struct OpenWatch {
     pub fragment: bool,
     pub progress_notify: bool,
     pub start_revision: i64,
+    /// Revisions up to this one are history, of which a response holds several.
+    pub created_revision: i64,
     pub progress: Option<Progress>,
     pub abort: AbortHandle,
     /// Nothing was sent since the last progress tick.

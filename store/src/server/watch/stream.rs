@@ -18,7 +18,7 @@ use tokio::time::Interval;
 use tonic::{Code, Status, Streaming};
 
 use super::answers::Answers;
-use super::items::{Items, Turn};
+use super::items::{Items, Turn, join_history};
 use super::open::{EventFilter, OpenWatch};
 use crate::Error;
 use crate::Store as _;
@@ -135,7 +135,10 @@ impl WatchStream {
                 None => self.asks = false,
             },
             Input::Turn((_, items)) if items.is_empty() => return Err(Error::Stopped.into()),
-            Input::Turn(turn) => self.turn = turn,
+            Input::Turn((id, items)) => {
+                let created_revision = self.open.get(&id).map_or(0, |watch| watch.created_revision);
+                self.turn = (id, join_history(items, created_revision));
+            }
             Input::Tick => self.tick(),
         }
         Ok(())
@@ -201,6 +204,7 @@ impl WatchStream {
             fragment: create.fragment,
             progress_notify: create.progress_notify,
             start_revision,
+            created_revision,
             progress,
             abort,
             quiet: true,

@@ -121,6 +121,12 @@ async fn created_comes_first_with_the_revision(store: &Remote) {
     assert_eq!((created.watch_id, revision(&created), created.canceled), (0, 2, false));
     let events = stream.next().await;
     assert_eq!((events.watch_id, events.events.len(), events.created), (0, 1, false));
+    // Past revisions share a response.
+    put(store, "b", "1").await; // 3
+    put(store, "b", "2").await; // 4
+    stream.created(pb::WatchCreateRequest { start_revision: 1, ..on("b") }).await;
+    let events = stream.next().await;
+    assert_eq!((events.events.len(), revision(&events)), (2, 4));
 }
 
 async fn ids_count_from_zero_and_go_round_taken_ones(store: &Remote) {

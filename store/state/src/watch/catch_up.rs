@@ -6,6 +6,7 @@ use tokio::sync::mpsc;
 
 use super::hub::{Attach, Hub, item};
 use super::index::WatcherId;
+use crate::mvcc::State;
 use crate::types::*;
 
 /// Revisions read from one published state before the newest one is loaded. Bounds the time that a
@@ -28,6 +29,21 @@ enum Step {
 }
 
 impl CatchUp {
+    /// Queues the first revisions at once, so that the receiver finds them together, and leaves the
+    /// rest to a task.
+    pub(super) fn start(mut self, state: &State) {
+        if self.next >= state.compacted {
+            for (revision, changes) in state.changes_from(self.next).take(REVISIONS_PER_STATE) {
+                let item = item(&self.range, revision, changes);
+                if item.is_some_and(|item| self.sender.try_send(item).is_err()) {
+                    break;
+                }
+                self.next = revision + 1;
+            }
+        }
+        base::task::spawn(self.run());
+    }
+
     /// Runs until the watcher is synced or dropped, or its next revision is compacted.
     pub(super) async fn run(mut self) {
         loop {

@@ -104,15 +104,20 @@ impl Hub {
         let synced = first > inner.revision;
         let id = inner.next_id;
         inner.next_id += 1;
+        let mut catch_up = None;
         if !inner.closed {
             if synced {
                 inner.index.insert(&request.range, id);
             } else {
-                self.spawn_catch_up(id, request.range.clone(), first, sender.clone());
+                catch_up = Some(self.catch_up(id, request.range.clone(), first, sender.clone()));
             }
             let range = request.range;
             let entry = Entry { range, sender, first, synced, owes_progress: false };
             inner.watchers.insert(id, entry);
+        }
+        drop(inner);
+        if let Some(catch_up) = catch_up {
+            catch_up.start(&self.state());
         }
         let hub = Weak::clone(&self.me);
         let progress = Progress::new(move || {
@@ -124,15 +129,14 @@ impl Hub {
         Watcher::with_progress(current, items, progress, Some(Box::new(registration)))
     }
 
-    fn spawn_catch_up(
+    fn catch_up(
         &self,
         id: WatcherId,
         range: KeyRange,
         next: i64,
         sender: mpsc::Sender<WatchItem>,
-    ) {
-        let hub = Weak::clone(&self.me);
-        base::task::spawn(CatchUp { hub, id, range, next, sender }.run());
+    ) -> CatchUp {
+        CatchUp { hub: Weak::clone(&self.me), id, range, next, sender }
     }
 
     /// Delivers a published revision to the synced watchers of its keys. Never waits.
@@ -171,7 +175,7 @@ impl Hub {
     fn fall_behind(&self, inner: &mut Inner, id: WatcherId, next: i64) {
         let Some(entry) = inner.watchers.get_mut(&id) else { return };
         entry.synced = false;
-        self.spawn_catch_up(id, entry.range.clone(), next, entry.sender.clone());
+        base::task::spawn(self.catch_up(id, entry.range.clone(), next, entry.sender.clone()).run());
         inner.index.remove(&entry.range, id);
     }
 
