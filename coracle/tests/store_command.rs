@@ -103,6 +103,61 @@ fn under_the_name_etcd_it_behaves_as_etcd() {
 }
 
 #[test]
+fn only_listed_ciphers_are_served_and_slow_requests_are_logged() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let pki = Pki::new(directory.path(), "first");
+    let (certificate, key) = pki.put("member", &pki.issue("member"));
+    let [port] = free_ports();
+    let url = format!("https://127.0.0.1:{port}");
+    let mut command = store();
+    command.arg("--data-dir").arg(directory.path().join("data"));
+    command.arg("--cert-file").arg(certificate).arg("--key-file").arg(key);
+    command.args([
+        &format!("--listen-client-urls={url}"),
+        "--listen-peer-urls=http://127.0.0.1:0",
+        "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+        "--warning-unary-request-duration=1us",
+    ]);
+    let mut member = start_member(command);
+    let curl = |ciphers: &str, path: &str, flags: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--noproxy", "*", "--tls-max", "1.2", "--ciphers", ciphers]);
+        curl.arg("--cacert").arg(pki.ca("first")).args(flags).arg(format!("{url}{path}"));
+        String::from_utf8(curl.output().expect("curl runs").stdout).expect("text")
+    };
+    assert_eq!(curl("AES256", "/metrics", &[]), "");
+    curl("AES128", "/v3/kv/put", &["--data", r#"{"key": "YQ=="}"#]);
+    member.wait_for_log("request took too long");
+    let page = curl("AES128", "/metrics", &[]);
+    let version = format!("etcd_server_version{{server_version=\"{}\"}} 1", store::ETCD_VERSION);
+    let cluster_version = "etcd_cluster_version{cluster_version=\"3.6\"} 1";
+    for line in [&version, cluster_version, "etcd_mvcc_put_total 1"] {
+        assert!(page.lines().any(|served| served == line), "{line} in {page}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_port_serves_without_tls_too_only_if_both_urls_name_it() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let pki = Pki::new(directory.path(), "first");
+    let (certificate, key) = pki.put("member", &pki.issue("member"));
+    let [both, secure] = free_ports();
+    let [http, https] = ["http", "https"].map(|scheme| format!("{scheme}://127.0.0.1:{both}"));
+    let mut command = store();
+    command.arg("--data-dir").arg(directory.path().join("data"));
+    command.arg("--cert-file").arg(certificate).arg("--key-file").arg(key);
+    command.arg(format!("--listen-client-urls={http},{https},https://127.0.0.1:{secure}"));
+    command.arg("--listen-peer-urls=http://127.0.0.1:0");
+    let _member = start_member(command);
+    let plain = connect(&http, None).await.expect("it answers");
+    plain.put(put("a", "1")).await.expect("written");
+    let encrypted = connect(&https, Some(pki.client("client"))).await.expect("it answers");
+    assert_eq!(value(&encrypted, "a").await.as_deref(), Some("1"));
+    let refused = get(TcpStream::connect(("127.0.0.1", secure)).expect("it listens"), "/health");
+    assert!(refused.contains(" 400 "), "{refused}");
+}
+
+#[test]
 fn a_file_or_the_environment_say_what_flags_do() {
     let directory = tempfile::tempdir().expect("a directory");
     let socket = directory.path().join("client.sock");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use store::server::Listener;
-use store_flags::urls::{Bind, Url};
+use store_flags::urls::{Bind, Scheme, Url};
 use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
 
 /// Length of the accept queue; the kernel caps it.
@@ -17,6 +17,8 @@ pub struct Bound {
     pub listener: Listener,
     pub url: Url,
     pub file: SocketFile,
+    /// True if `url` is https, and was also given as http.
+    pub serves_plain_too: bool,
 }
 
 /// The file of a Unix socket, removed when it is dropped.
@@ -41,12 +43,27 @@ pub async fn all(urls: &[Url], flag: &str, reuse_port: bool) -> anyhow::Result<V
     Ok(bound)
 }
 
+/// As [`all`], but an http and an https URL of one address share a socket, as etcd's clients' do.
+pub async fn for_clients(urls: &[Url], flag: &str, reuse_port: bool) -> anyhow::Result<Vec<Bound>> {
+    let has_twin = |url: &Url, scheme: Scheme| {
+        let is_twin = |other: &Url| other.scheme == scheme && other.bind() == url.bind();
+        url.port() != Some(0) && urls.iter().any(is_twin)
+    };
+    let mut distinct = urls.to_vec();
+    distinct.retain(|url| url.scheme != Scheme::Http || !has_twin(url, Scheme::Https));
+    let mut sockets = all(&distinct, flag, reuse_port).await?;
+    for (socket, url) in sockets.iter_mut().zip(&distinct) {
+        socket.serves_plain_too = url.scheme == Scheme::Https && has_twin(url, Scheme::Http);
+    }
+    Ok(sockets)
+}
+
 async fn one(url: &Url, reuse_port: bool) -> anyhow::Result<Bound> {
     match url.bind()? {
         Bind::Unix(path) => {
             let listener = unix(&path).await?;
             let file = SocketFile(Some(path));
-            Ok(Bound { listener: listener.into(), url: url.clone(), file })
+            Ok(Bound { listener: listener.into(), url: url.clone(), file, serves_plain_too: false })
         }
         Bind::Tcp(address, port) => tcp_bound(url, tcp(address, port, reuse_port)?),
         Bind::Localhost(port) => {
@@ -64,7 +81,12 @@ async fn one(url: &Url, reuse_port: bool) -> anyhow::Result<Bound> {
 fn tcp_bound(url: &Url, listener: TcpListener) -> anyhow::Result<Bound> {
     let port = listener.local_addr()?.port();
     let url = url.at(url.host().unwrap_or_default(), port);
-    Ok(Bound { listener: listener.into(), url, file: SocketFile::default() })
+    Ok(Bound {
+        listener: listener.into(),
+        url,
+        file: SocketFile::default(),
+        serves_plain_too: false,
+    })
 }
 
 fn tcp(address: IpAddr, port: u16, reuse_port: bool) -> std::io::Result<TcpListener> {

@@ -111,8 +111,8 @@ impl Sockets {
         let reuse = listen.reuse_port;
         Ok(Self {
             peers: bind::all(&listen.peers, "listen-peer-urls", reuse).await?,
-            clients: bind::all(&listen.clients, "listen-client-urls", reuse).await?,
-            http: bind::all(&listen.http, "listen-client-http-urls", reuse).await?,
+            clients: bind::for_clients(&listen.clients, "listen-client-urls", reuse).await?,
+            http: bind::for_clients(&listen.http, "listen-client-http-urls", reuse).await?,
             metrics: bind::all(&listen.metrics, "listen-metrics-urls", reuse).await?,
         })
     }
@@ -166,7 +166,7 @@ struct Running {
 
 impl Running {
     fn serve_peers(&mut self, store: &Arc<Embedded>, sockets: Vec<Bound>, tls: &MemberTls) {
-        for Bound { listener, url, file } in sockets {
+        for Bound { listener, url, file, .. } in sockets {
             let demand = tls.for_peers(&url);
             tracing::info!("serving peer traffic on {url}");
             self.files.push(file);
@@ -212,11 +212,17 @@ impl Running {
         limits: ConnectionLimits,
         traffic: &str,
     ) {
-        let Bound { listener, url, file } = bound;
-        let demand = tls.for_clients(&url);
+        let Bound { listener, url, file, serves_plain_too } = bound;
+        let demand = match tls.for_clients(&url) {
+            Demand::Tls(tls) if serves_plain_too => Demand::TlsOrPlain(tls),
+            demand => demand,
+        };
         match demand {
             Demand::Tls(_) | Demand::Checked(..) | Demand::Chosen(_) => {
                 tracing::info!("serving {traffic} traffic securely on {url}")
+            }
+            Demand::TlsOrPlain(_) => {
+                tracing::info!("serving {traffic} traffic with and without TLS on {url}")
             }
             Demand::Plain => tracing::info!("serving {traffic} traffic without TLS on {url}"),
         }

@@ -113,6 +113,15 @@ impl Stream {
         }
     }
 
+    /// Waits for the first byte; true if it begins no TLS handshake. Always false on a Unix socket.
+    pub async fn begins_plain(&self) -> io::Result<bool> {
+        const HANDSHAKE_RECORD: u8 = 22;
+        let (Self::Tcp(stream) | Self::Accounted(stream, _)) = self else { return Ok(false) };
+        let mut first = [0];
+        stream.peek(&mut first).await?;
+        Ok(first != [HANDSHAKE_RECORD])
+    }
+
     /// Waits for the first bytes of a TLS handshake. A client that sends an HTTP request instead is
     /// told so. (On Unix sockets, where bytes cannot be peeked at, it gets a TLS alert.)
     pub async fn begins_tls(&mut self) -> io::Result<()> {

@@ -29,6 +29,8 @@ pub enum Security {
     Tls(LiveServer),
     /// As `Tls`; a client that presents a certificate must also pass this check.
     Checked(LiveServer, PeerCheck),
+    /// As `Tls` for a client that begins a handshake, and as `Plain` for any other.
+    TlsOrPlain(LiveServer),
     /// Decided for each connection.
     Chosen(Arc<dyn Receptionist>),
 }
@@ -97,14 +99,14 @@ impl Security {
     fn tls(&self) -> Option<&LiveServer> {
         match self {
             Self::Plain | Self::Chosen(_) => None,
-            Self::Tls(tls) | Self::Checked(tls, _) => Some(tls),
+            Self::Tls(tls) | Self::Checked(tls, _) | Self::TlsOrPlain(tls) => Some(tls),
         }
     }
 
     fn reception(&self) -> Reception {
         match self {
             Self::Plain => Reception::Http,
-            Self::Tls(tls) | Self::Checked(tls, _) => {
+            Self::Tls(tls) | Self::Checked(tls, _) | Self::TlsOrPlain(tls) => {
                 let tls = tls.clone();
                 Reception::ByName(Box::new(move |_| Some(Named::Https(with_alpn(tls.current())))))
             }
@@ -115,7 +117,7 @@ impl Security {
     fn adapt(&self, socket: Box<dyn Socket>) -> Box<dyn Socket> {
         match self {
             Self::Chosen(receptionist) => receptionist.adapt(socket),
-            Self::Plain | Self::Tls(_) | Self::Checked(..) => socket,
+            Self::Plain | Self::Tls(_) | Self::Checked(..) | Self::TlsOrPlain(_) => socket,
         }
     }
 
@@ -136,7 +138,10 @@ impl Security {
             client.announced =
                 timeout(HANDSHAKE_TIMEOUT, receptionist.announced(tcp, peer)).await??;
         }
-        let choose = match self.reception() {
+        let is_plain = matches!(self, Self::TlsOrPlain(_))
+            && timeout(HANDSHAKE_TIMEOUT, stream.begins_plain()).await??;
+        let reception = if is_plain { Reception::Http } else { self.reception() };
+        let choose = match reception {
             Reception::Http => {
                 return Ok(Secured { socket: self.adapt(stream.boxed()), client, relay: None });
             }
