@@ -27,6 +27,8 @@ pub struct Meters {
     pub leases_renewed: AtomicU64,
     /// Observed changes of the leader.
     pub leader_changes: AtomicU64,
+    /// Rounds of linearizable reads that got no read index in the time of one attempt.
+    pub slow_read_indexes: AtomicU64,
     /// Events handed to watchers.
     pub events: AtomicU64,
     /// Watch streams of clients that are open.

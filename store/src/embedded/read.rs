@@ -134,7 +134,11 @@ impl Embedded {
 
     async fn answer_rounds(self: Arc<Self>) {
         while let Some(readers) = self.rounds.readers.take() {
+            let start = Instant::now();
             self.answer_round(readers).await;
+            if start.elapsed() >= RETRY {
+                crate::meters::count(&self.published.meters.slow_read_indexes);
+            }
         }
     }
 

@@ -25,6 +25,7 @@ pub(crate) struct Measures {
     /// The quota in force, `None` when it is off.
     pub quota: Option<u64>,
     pub disk_stalls: u64,
+    pub slow_applies: u64,
     pub values: Usage,
     /// `None` for a member in memory.
     pub syncs: Option<Arc<Histogram>>,
@@ -34,13 +35,10 @@ impl Embedded {
     pub(crate) fn measures(&self) -> Measures {
         let state = self.published.state.load();
         let metrics = self.raft.metrics();
-        let (leader, committed) = {
-            let metrics = metrics.borrow_watched();
-            (
-                metrics.current_leader,
-                metrics.cluster_committed.as_ref().map_or(0, |log_id| log_id.index),
-            )
-        };
+        let committed =
+            metrics.borrow_watched().cluster_committed.as_ref().map_or(0, |log_id| log_id.index);
+        // Raft's own metrics name the last leader for ever.
+        let leader = self.leader();
         let size_in_use = state.size();
         Measures {
             has_leader: leader.is_some(),
@@ -56,6 +54,7 @@ impl Embedded {
             size: self.used_bytes(),
             quota: self.config.maintenance.quota(),
             disk_stalls: self.published.space.stalls(),
+            slow_applies: self.published.space.slow_applies(),
             values: self.published.values.usage(),
             syncs: self.sync_times(),
         }

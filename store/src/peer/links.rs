@@ -8,6 +8,7 @@ use std::time::Duration;
 use http_server::LogLimit;
 use store_proto::peer as pb;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::contact::Contacts;
@@ -25,6 +26,7 @@ pub(crate) struct Links {
     identity: Identity,
     state: Mutex<Known>,
     contacts: Contacts,
+    started: Instant,
     /// For refused callers, who call again at once.
     pub refusals: LogLimit,
     pub traffic: TrafficByMember,
@@ -70,6 +72,7 @@ impl Links {
             identity,
             state: Mutex::default(),
             contacts: Contacts::default(),
+            started: Instant::now(),
             refusals: LogLimit::default(),
             traffic: TrafficByMember::default(),
             removed: watch::Sender::new(false),
@@ -89,11 +92,17 @@ impl Links {
     /// Records that a call to a member failed.
     pub fn note_failure(&self, id: u64, status: &Status) {
         self.count_refusal(Some(id), status);
+        self.traffic.with(id).note_failure();
         let node = self.node(id);
         // One that is not in the cluster any more is not missed.
         if let Some(node) = node {
             self.contacts.failed(id, &node.name, &node.peer_urls, status);
         }
+    }
+
+    /// Time since the last failed call to a member, or since this one's start.
+    pub fn time_without_failure(&self, id: u64) -> Duration {
+        self.traffic.with(id).last_failure().unwrap_or(self.started).elapsed()
     }
 
     /// Records that a member has answered.

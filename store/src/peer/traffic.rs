@@ -1,7 +1,7 @@
 //! Traffic with the other members, counted for `/metrics`.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -24,8 +24,15 @@ pub(crate) struct Traffic {
     pub received_bytes: AtomicU64,
     /// Calls to the member that failed.
     pub failures: AtomicU64,
+    /// Heartbeats that failed or timed out.
+    pub heartbeat_failures: AtomicU64,
     /// From a heartbeat to its response.
     pub round_trips: Histogram,
+    /// True from a message of the member until one of Raft's calls to it fails.
+    pub is_active: AtomicBool,
+    /// Times that `is_active` became false.
+    pub disconnections: AtomicU64,
+    last_failure: Mutex<Option<Instant>>,
 }
 
 impl Default for Traffic {
@@ -34,6 +41,10 @@ impl Default for Traffic {
             sent_bytes: AtomicU64::new(0),
             received_bytes: AtomicU64::new(0),
             failures: AtomicU64::new(0),
+            heartbeat_failures: AtomicU64::new(0),
+            is_active: AtomicBool::new(false),
+            disconnections: AtomicU64::new(0),
+            last_failure: Mutex::new(None),
             // As in etcd: 16 bounds from 0.1 ms to 3.3 s.
             round_trips: Histogram::new(Duration::from_micros(100), 16),
         }
@@ -47,6 +58,20 @@ impl Traffic {
 
     pub fn received(&self, message: &impl Message) {
         self.received_bytes.fetch_add(message.encoded_len() as u64, Ordering::Relaxed);
+        self.is_active.store(true, Ordering::Relaxed);
+    }
+
+    /// Records that one of Raft's calls has failed or timed out.
+    pub fn note_failure(&self) {
+        *self.last_failure.lock().expect("no code panics while it holds this") =
+            Some(Instant::now());
+        if self.is_active.swap(false, Ordering::Relaxed) {
+            self.disconnections.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub fn last_failure(&self) -> Option<Instant> {
+        *self.last_failure.lock().expect("no code panics while it holds this")
     }
 
     fn outcome<T: Message>(&self, outcome: &Result<T, Status>) {

@@ -117,8 +117,15 @@ impl Client {
     /// The error of a failed call, which openraft retries after a pause.
     fn failure(&self, status: &Status) -> Failure {
         self.links.check_refusal(status);
-        self.links.note_failure(self.target, status);
+        self.note_failure(status);
         RPCError::Unreachable(Unreachable::new(status))
+    }
+
+    fn note_failure(&self, status: &Status) {
+        self.links.note_failure(self.target, status);
+        if !self.sends_entries {
+            crate::meters::count(&self.links.traffic.with(self.target).heartbeat_failures);
+        }
     }
 
     fn timeout(&self, action: RPCTypes) -> Failure {
@@ -126,7 +133,7 @@ impl Client {
             self.links.to(self.target, &self.urls).peer.replace_bulk();
         }
         let silent = format!("no answer within {:?}", self.timeout);
-        self.links.note_failure(self.target, &Status::deadline_exceeded(silent));
+        self.note_failure(&Status::deadline_exceeded(silent));
         RPCError::Timeout(Timeout {
             action,
             id: self.me,

@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use store_proto::etcdserverpb as pb;
 
 use super::{Meters, page};
-use crate::peer::testing::{TestCluster, Transport, eventually};
+use crate::peer::testing::{TestCluster, Transport, eventually, until};
 use crate::server::access::Access;
 use crate::server::calls::CallCounts;
 use crate::server::http::HealthCounts;
 use crate::server::testing::Served;
-use crate::{Config, PutRequest, Store};
+use crate::{Config, Embedded, PutRequest, Store};
 
 /// Labels by name.
 type Labels = BTreeMap<String, String>;
@@ -155,6 +156,63 @@ async fn the_page_is_valid() {
     served.stop().await;
 }
 
+fn scrape(store: &Arc<Embedded>) -> BTreeMap<String, Family> {
+    let meters = Meters {
+        calls: Arc::new(CallCounts::default()),
+        health: Arc::new(HealthCounts::default()),
+        access: Access::new(Arc::clone(store)),
+    };
+    parse(&page(store, &meters))
+}
+
+/// The sum of a family's samples.
+fn sum(store: &Arc<Embedded>, name: &str) -> f64 {
+    scrape(store)[name].samples.values().sum()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_member_tells_that_it_has_lost_the_others() {
+    for was_leader in [true, false] {
+        let mut cluster = TestCluster::in_memory(3).await;
+        let last = if was_leader { cluster.leader().await } else { cluster.follower().await };
+        let store = Arc::clone(cluster.store(last));
+        let peers = if was_leader { 2.0 } else { 1.0 };
+        until("there is contact", || sum(&store, "etcd_network_active_peers") == peers).await;
+        assert_eq!(sum(&store, "etcd_server_has_leader"), 1.0);
+        assert_eq!(sum(&store, "etcd_server_is_leader"), f64::from(was_leader));
+        let counters = [
+            ("etcd_network_disconnected_peers_total", true),
+            ("etcd_server_slow_read_indexes_total", true),
+            ("etcd_server_heartbeat_send_failures_total", was_leader),
+        ];
+        let before = counters.map(|(name, _)| sum(&store, name));
+        for other in (0..3).filter(|other| *other != last) {
+            cluster.kill(other).await;
+        }
+        store.linearize().await.expect_err("there is no quorum");
+        for name in ["etcd_server_has_leader", "etcd_server_is_leader", "etcd_network_active_peers"]
+        {
+            until(name, || sum(&store, name) == 0.0).await;
+        }
+        for ((name, rises), before) in counters.into_iter().zip(before) {
+            until(name, || (sum(&store, name) > before) == rises).await;
+        }
+        cluster.stop_all().await;
+    }
+}
+
+#[tokio::test]
+async fn applies_count_as_slow_above_their_limit() {
+    for (limit, is_slow) in [(Duration::ZERO, true), (Duration::MAX, false)] {
+        let mut config = Config::default();
+        config.maintenance.warning_apply_duration = limit;
+        let store = Embedded::open(config).await.expect("the store opens");
+        store.put(crate::testing::put("a", "1")).await.expect("accepted");
+        assert_eq!(sum(&store, "etcd_server_slow_apply_total") > 0.0, is_slow);
+        store.shutdown().await;
+    }
+}
+
 /// Everything that etcd's alert rules and dashboards (`contrib/mixin`) read.
 const MIXIN: [&str; 19] = [
     "etcd_disk_backend_commit_duration_seconds",
@@ -184,14 +242,9 @@ async fn a_cluster_has_what_etcds_dashboards_read() {
     let leader = cluster.leader().await;
     let store = Arc::clone(cluster.store(leader));
     store.put(PutRequest { key: "a".into(), ..PutRequest::default() }).await.expect("accepted");
-    let meters = Meters {
-        calls: Arc::new(CallCounts::default()),
-        health: Arc::new(HealthCounts::default()),
-        access: Access::new(Arc::clone(&store)),
-    };
     let me = format!("{:x}", store.published.identity.member_id);
     let families = eventually("heartbeats to both followers are answered", || {
-        let families = parse(&page(&store, &meters));
+        let families = scrape(&store);
         let trips = families.get("etcd_network_peer_round_trip_time_seconds")?;
         let members: BTreeSet<_> = trips.samples.keys().map(|(_, labels)| &labels["To"]).collect();
         assert!(!members.contains(&me), "{members:?}");

@@ -38,6 +38,8 @@ pub(super) fn write(page: &mut Page, store: &Embedded, meters: &Meters) {
         "Proposals without an answer.",
         measures.proposals_failed,
     );
+    let help = "Entries that took longer to apply than --warning-apply-duration.";
+    page.counter("etcd_server_slow_apply_total", help, measures.slow_applies);
     let auth_revision = store.published.state.load().side.auth.revision;
     page.gauge("etcd_debugging_auth_revision", "Changes of users and roles.", auth_revision);
     let waiting = meters.access.waiting();
@@ -81,6 +83,7 @@ pub(super) fn write(page: &mut Page, store: &Embedded, meters: &Meters) {
         family.histogram(&[], &mailbox.flushes);
     }
     peers(page, store);
+    contacts(page, store);
     health(page, meters);
 }
 
@@ -179,6 +182,41 @@ fn peers(page: &mut Page, store: &Embedded) {
     }
 }
 
+/// Contact with the other members.
+fn contacts(page: &mut Page, store: &Embedded) {
+    let all = store.links.traffic.all();
+    let failures = all.values().map(|traffic| traffic.heartbeat_failures.load(Ordering::Relaxed));
+    let help = "Heartbeats of this leader that failed or timed out.";
+    page.counter("etcd_server_heartbeat_send_failures_total", help, failures.sum::<u64>());
+    let me = store.member_id();
+    let local = format!("{me:x}");
+    let others: Vec<_> = store
+        .known_members()
+        .iter()
+        .filter(|member| member.id != me)
+        .filter_map(|member| all.get_key_value(&member.id))
+        .collect();
+    if others.is_empty() {
+        return;
+    }
+    let help = "Losses of contact with a member.";
+    let family = page.family("etcd_network_disconnected_peers_total", MetricType::Counter, help);
+    for (id, traffic) in &others {
+        let count = traffic.disconnections.load(Ordering::Relaxed);
+        family.number(&[("Local", &local), ("Remote", &format!("{id:x}"))], count);
+    }
+    // A follower talks only to its leader, and knows nothing of the others.
+    let followed = store.leader().filter(|leader| *leader != me);
+    let help = "Whether there is contact with a member.";
+    let family = page.family("etcd_network_active_peers", MetricType::Gauge, help);
+    for (id, traffic) in others {
+        if followed.is_none_or(|leader| leader == *id) {
+            let is_active = u8::from(traffic.is_active.load(Ordering::Relaxed));
+            family.number(&[("Local", &local), ("Remote", &format!("{id:x}"))], is_active);
+        }
+    }
+}
+
 /// Counters since the start of the process.
 fn counters(page: &mut Page, store: &Embedded) {
     let meters = &store.published.meters;
@@ -193,6 +231,11 @@ fn counters(page: &mut Page, store: &Embedded) {
     page.gauge("etcd_debugging_mvcc_total_put_size_in_bytes", help, bytes);
     for (name, help, count) in [
         ("etcd_server_leader_changes_seen_total", "Leaders seen.", &meters.leader_changes),
+        (
+            "etcd_server_slow_read_indexes_total",
+            "Read indexes that came late or not at all.",
+            &meters.slow_read_indexes,
+        ),
         ("etcd_mvcc_put_total", "Puts applied.", &meters.puts),
         ("etcd_mvcc_delete_total", "Deletes applied.", &meters.deletes),
         ("etcd_mvcc_txn_total", "Transactions applied that changed something.", &meters.txns),
