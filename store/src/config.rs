@@ -72,6 +72,8 @@ pub struct Cluster {
     pub pre_vote: bool,
     /// Refuses membership changes that would lose the quorum.
     pub strict_reconfig: bool,
+    /// For that check, a member counts as connected this long after the last failed call to it.
+    pub health_interval: Duration,
     /// Greatest number of learners.
     pub max_learners: usize,
     /// Starts with the existing data as the only member and drops the others.
@@ -90,6 +92,7 @@ impl Default for Cluster {
             election_timeout: Duration::from_secs(1),
             pre_vote: true,
             strict_reconfig: true,
+            health_interval: Duration::ZERO,
             max_learners: DEFAULT_MAX_LEARNERS,
             force_new: false,
             peer_tls: None,

@@ -3,12 +3,12 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use tokio::sync::{Notify, watch};
 
 use crate::auth::Tokens;
 use crate::lease::Lessor;
-use crate::maintenance::Space;
+use crate::maintenance::{CompactionHash, Space};
 use crate::meters::Meters;
 use crate::mvcc::{Counts, Identity, State};
 use crate::raft::types::{LogId, StoredMembership, term_of};
@@ -40,6 +40,8 @@ pub struct Published {
     pub snapshot_due: Notify,
     /// Space accounting.
     pub space: Space,
+    /// Of the last compaction that this process has applied.
+    pub compaction_hash: ArcSwapOption<CompactionHash>,
     /// Proposals that this member forwarded and answers once it has applied them.
     pub waiters: Waiters,
     /// True if this member is the only one and leads: then the published state contains every
@@ -76,6 +78,7 @@ impl Published {
             mailbox: OnceLock::new(),
             snapshot_due: Notify::new(),
             space: Space::default(),
+            compaction_hash: ArcSwapOption::empty(),
             waiters: Waiters::default(),
             alone: AtomicBool::new(false),
             leads: AtomicBool::new(false),

@@ -23,6 +23,11 @@ const HEARTBEATS_PER_ELECTION: u64 = 5;
 /// bcrypt's own range.
 const BCRYPT_COSTS: std::ops::RangeInclusive<u32> = 4..=31;
 
+/// etcd's `HealthInterval`.
+const ETCD_HEALTH_INTERVAL: Duration = Duration::from_secs(5);
+/// etcd's alarm stays until it is disarmed, so its clients look for the alarm after a refused write.
+const ETCD_MIN_ALARM_DURATION: Duration = Duration::from_secs(10);
+
 /// Name under which the program runs. It decides on some defaults and the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProgramName {
@@ -84,11 +89,16 @@ impl Settings {
             ProgramName::Coracle => Format::Console,
             ProgramName::Etcd => Format::Json,
         };
+        let mut store = store_config(&reader, &mut notes)?;
+        if program == ProgramName::Etcd {
+            store.cluster.health_interval = ETCD_HEALTH_INTERVAL;
+            store.maintenance.min_alarm_duration = ETCD_MIN_ALARM_DURATION;
+        }
         Ok(Self {
             listen,
             advertise_clients,
             advertise_peers: reader.advertised_urls("initial-advertise-peer-urls")?,
-            store: store_config(&reader, &mut notes)?,
+            store,
             initial_cluster: reader.text("initial-cluster").map(str::to_owned),
             security,
             connection_limits: connection_limits(&reader)?,

@@ -41,6 +41,15 @@ fn without_flags_a_member_is_what_etcd_is() {
 }
 
 #[test]
+fn only_the_name_etcd_brings_etcds_waits() {
+    for (program, expected) in [(ProgramName::Etcd, (5, 10)), (ProgramName::Coracle, (0, 0))] {
+        let store = settings(program, &[]).expect("valid settings").store;
+        let (health, alarm) = (store.cluster.health_interval, store.maintenance.min_alarm_duration);
+        assert_eq!((health.as_secs(), alarm.as_secs()), expected);
+    }
+}
+
+#[test]
 fn checks_for_damage_run_unless_they_are_turned_off() {
     let checks = |of: store::maintenance::Settings| {
         (of.corrupt_check_time, of.compact_hash_check, of.scrub_interval)
@@ -126,6 +135,7 @@ fn refusals_name_the_value_and_the_flag() {
             "TLS key/cert (--cert-file, --key-file) must be provided for client url \
              https://127.0.0.1:1 with HTTPS scheme",
         ),
+        (&["--listen-metrics-urls=https://127.0.0.1:1"], "must be provided for metrics url"),
         (&["--cert-file=a"], "--key-file"),
         (&["--peer-client-cert-auth"], "--peer-client-cert-auth needs --peer-trusted-ca-file"),
         (&["--peer-cert-allowed-cn=a"], "--peer-cert-allowed-cn needs --peer-trusted-ca-file"),
@@ -147,6 +157,7 @@ fn refusals_name_the_value_and_the_flag() {
         (&["--initial-cluster-state=old"], "unexpected clusterState \"old\""),
         (&["--corrupt-check-time=soon"], "a duration such as 5m"),
         (&["--discovery-srv=example.com"], "--discovery-srv=example.com is not supported"),
+        (&["--discovery-token=a"], "--discovery-token=a is not supported"),
         (&["--enable-log-rotation"], "--enable-log-rotation=true is not supported"),
         (&["--logger=capnslog"], "zap is the only logger"),
         (&["--log-level=loud"], "debug, info, warn"),

@@ -88,6 +88,18 @@ async fn a_quota_is_held_on_disk_too() {
     quota_is_held(Some(dir.path())).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_alarm_lasts_its_minimum() {
+    let min_alarm_duration = Duration::from_secs(10);
+    let store = open(Settings { min_alarm_duration, ..small() }, None).await;
+    let start = tokio::time::Instant::now();
+    // The store stays empty, so nothing but the minimum holds the alarm.
+    assert_eq!(store.put(put("a", 64 << 10)).await, Err(Error::NoSpace));
+    until("the end of the alarm", || raised(&store).is_empty()).await;
+    assert!(start.elapsed() >= min_alarm_duration, "the paused clock is at {:?}", start.elapsed());
+    store.shutdown().await;
+}
+
 #[tokio::test]
 async fn an_alarm_outlives_a_restart() {
     let dir = crate::scratch::in_memory();

@@ -31,6 +31,7 @@ use store_state::quota;
 pub use hashes::KvHash;
 pub use settings::*;
 
+pub(crate) use hashes::CompactionHash;
 pub(crate) use measures::Measures;
 pub(crate) use proposals::Proposals;
 pub(crate) use reserve::Reserve;

@@ -58,10 +58,11 @@ impl Embedded {
             }
             let member_id = self.published.identity.member_id;
             let alarm = Alarm { kind: AlarmKind::NoSpace, member_id };
-            let _one = self.published.space.raising.lock().await;
+            let mut raised_at = self.published.space.raised_at.lock().await;
             if self.published.state.load().side.alarms.has(alarm) {
                 return;
             }
+            *raised_at = Some(self.config.clock.now());
             let (used, quota) = (self.used_bytes(), self.config.maintenance.quota());
             match self.disk.as_ref().filter(|_| self.published.space.is_disk_full()) {
                 Some(disk) => tracing::warn!(

@@ -15,7 +15,7 @@ use std::sync::{Arc, Weak};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::quota;
+use super::{quota, timer};
 use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
@@ -113,6 +113,7 @@ impl Embedded {
 
     /// Frees some compacted revisions. Returns true if there are more.
     pub(super) async fn sweep_step(&self) -> Result<bool, Error> {
+        self.finish_compaction_hash().await?;
         if self.published.state.load().is_swept() {
             return Ok(false);
         }
@@ -142,6 +143,15 @@ impl Embedded {
         triggered.map_err(|fatal| Error::Fatal { reason: fatal.to_string() })
     }
 
+    /// Waits until this member's alarm has lasted its minimum. Returns false if it has already.
+    async fn hold_alarm(&self) -> bool {
+        let Some(raised_at) = *self.published.space.raised_at.lock().await else { return false };
+        let end = raised_at.saturating_add(self.config.maintenance.min_alarm_duration);
+        let left = end.saturating_since(self.config.clock.now());
+        timer::sleep(&*self.config.clock, left).await;
+        !left.is_zero()
+    }
+
     /// Clears the NOSPACE alarms that no longer apply.
     async fn clear_no_space(&self) -> Result<(), Error> {
         let state = self.published.state.load_full();
@@ -153,6 +163,11 @@ impl Embedded {
         let space = &self.published.space;
         let was_full = space.was_full() && !space.is_disk_full();
         for alarm in quota::to_clear(&state.side.alarms, me, quota, used, was_full, gone) {
+            if alarm.member_id == me && self.hold_alarm().await {
+                // There may be less space by now.
+                space.changed.notify_one();
+                return Ok(());
+            }
             tracing::info!(used, quota, member = alarm.member_id, "there is space again");
             self.propose(Command::Alarm { raise: false, alarm }).await?;
         }

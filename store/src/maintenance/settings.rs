@@ -101,6 +101,8 @@ pub struct Settings {
     /// How long one write to the log's disk may take before this member gives up leadership and
     /// stops standing for election. `None` is twice the election timeout; zero never.
     pub stalled_disk_after: Option<Duration>,
+    /// The NOSPACE alarm clears itself no sooner than this after it was raised.
+    pub min_alarm_duration: Duration,
 }
 
 impl Settings {
@@ -128,6 +130,7 @@ impl Default for Settings {
             warning_apply_duration: Duration::from_millis(100),
             warning_unary_request_duration: Duration::from_millis(300),
             stalled_disk_after: None,
+            min_alarm_duration: Duration::ZERO,
         }
     }
 }

@@ -15,6 +15,7 @@ use tokio::sync::{Mutex, Notify, watch};
 use super::reserve::Reserve;
 use super::settings::Settings;
 use crate::alarm::AlarmKind;
+use crate::clock::Instant;
 use crate::mvcc::State;
 
 /// Written by the state machine, read by the quota check.
@@ -42,8 +43,11 @@ pub struct Space {
     was_full: AtomicBool,
     /// Number of stalls of the log's disk.
     stalls: AtomicU64,
-    /// Held while the alarm is raised, so that a thousand refused writes propose it once.
-    pub(super) raising: Mutex<()>,
+    /// Number of entries that took longer to apply than `warning_apply_duration`.
+    slow_applies: AtomicU64,
+    /// When this process last raised the alarm. Locked meanwhile, so that a
+    /// thousand refused writes propose it once.
+    pub(super) raised_at: Mutex<Option<Instant>>,
     /// Each caller that waits for a snapshot holds a clone.
     pub(super) snapshot_waiters: Arc<()>,
 }
@@ -86,6 +90,7 @@ impl Space {
     pub fn note_apply(&self, took: Duration, index: u64, what: &'static str) {
         let Some(settings) = self.settings.get() else { return };
         if took > settings.warning_apply_duration {
+            self.slow_applies.fetch_add(1, Ordering::Relaxed);
             let expected = settings.warning_apply_duration;
             tracing::warn!(?took, ?expected, index, what, "apply request took too long");
         }
@@ -131,6 +136,10 @@ impl Space {
     /// Number of stalls of the log's disk.
     pub fn stalls(&self) -> u64 {
         self.stalls.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn slow_applies(&self) -> u64 {
+        self.slow_applies.load(Ordering::Relaxed)
     }
 
     pub(super) fn note_stall(&self) {

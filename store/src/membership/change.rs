@@ -65,8 +65,8 @@ impl Embedded {
 
     /// The other members of `membership` that answer now.
     ///
-    /// etcd goes by how long its connections have been up. Raft's heartbeats alone would not do:
-    /// for a while after a member has died, its last answer still counts.
+    /// Raft's heartbeats alone would not do: for a while after a member has died, its last answer
+    /// still counts.
     async fn answering(&self, membership: &Membership) -> BTreeSet<u64> {
         let identity = self.published.identity;
         let others = membership.nodes().map(|(id, _)| *id).filter(|id| *id != identity.member_id);
@@ -120,7 +120,11 @@ impl Embedded {
                 _ => BTreeSet::new(),
             };
             let limits = Limits { strict, max_learners: self.config.cluster.max_learners };
-            let view = View { membership: known.membership.membership(), me, connected, limits };
+            let interval = self.config.cluster.health_interval;
+            let is_unsteady = |id: &u64| self.links.time_without_failure(*id) < interval;
+            let unsteady = connected.iter().copied().filter(is_unsteady).collect();
+            let membership = known.membership.membership();
+            let view = View { membership, me, connected, unsteady, limits };
             let Some(members) = decide(&change, &view, &known)? else {
                 return Ok(known.membership.log_id().as_ref().map_or(0, |log_id| log_id.index));
             };

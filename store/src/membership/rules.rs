@@ -26,6 +26,8 @@ pub(super) struct View<'a> {
     pub me: u64,
     /// The other members that answer the leader.
     pub connected: BTreeSet<u64>,
+    /// Those of them whose contact is younger than the health interval. No quorum may rely on them.
+    pub unsteady: BTreeSet<u64>,
     pub limits: Limits,
 }
 
@@ -60,8 +62,10 @@ impl View<'_> {
         id == self.me || self.connected.contains(&id)
     }
 
-    fn connected_voters(&self) -> usize {
-        self.voters().filter(|(id, _)| self.is_connected(*id)).count()
+    fn steady_voters(&self) -> usize {
+        self.voters()
+            .filter(|(id, _)| self.is_connected(*id) && !self.unsteady.contains(id))
+            .count()
     }
 
     fn uses_urls(&self, urls: &[String], skip: Option<u64>) -> bool {
@@ -74,7 +78,7 @@ fn quorum(members: usize) -> usize {
     members / 2 + 1
 }
 
-/// Checks the addition of a member. As in etcd, every voter must be connected.
+/// Checks the addition of a member. As in etcd, the connected voters must be a quorum of one more.
 pub(super) fn may_add(
     view: &View<'_>,
     id: u64,
@@ -89,7 +93,7 @@ pub(super) fn may_add(
     if strict && !learner && !first && started < quorum(voters + 1) {
         return Err(Refusal::NotEnoughStarted);
     }
-    if strict && view.connected_voters() < voters {
+    if strict && voters > 1 && view.steady_voters() < quorum(voters + 1) {
         return Err(Refusal::Unhealthy);
     }
     if view.node(id).is_some() {
@@ -122,7 +126,7 @@ pub(super) fn may_remove(view: &View<'_>, id: u64) -> Result<(), Refusal> {
     if !view.limits.strict {
         return Ok(());
     }
-    if view.is_connected(id) && view.connected_voters() - 1 < quorum(voters - 1) {
+    if view.is_connected(id) && view.steady_voters().saturating_sub(1) < quorum(voters - 1) {
         return Err(Refusal::Unhealthy);
     }
     Ok(())
@@ -225,7 +229,8 @@ mod tests {
     fn view(membership: &Membership, connected: &[u64]) -> View<'static> {
         let membership: &'static Membership = Box::leak(Box::new(membership.clone()));
         let limits = Limits { strict: true, max_learners: 1 };
-        View { membership, me: 1, connected: connected.iter().copied().collect(), limits }
+        let connected = connected.iter().copied().collect();
+        View { membership, me: 1, connected, unsteady: BTreeSet::new(), limits }
     }
 
     #[test]
@@ -241,9 +246,10 @@ mod tests {
             (view(&alone, &[]), 9, false, Ok(())),
             (view(&alone, &[]), 9, true, Ok(())),
             (view(&three, &[2, 3]), 9, false, Ok(())),
-            // Every voter must be connected, also where fewer make a quorum.
+            // The new member counts as one that is down.
             (view(&three, &[2]), 9, false, Err(Refusal::Unhealthy)),
-            (view(&five, &[2, 3, 4]), 9, false, Err(Refusal::Unhealthy)),
+            (view(&five, &[2, 3]), 9, false, Err(Refusal::Unhealthy)),
+            (view(&five, &[2, 3, 4]), 9, false, Ok(())),
             (view(&five, &[2, 3, 4, 5]), 9, false, Ok(())),
             (view(&three, &[2]), 9, true, Err(Refusal::Unhealthy)),
             (view(&two_of_three, &[2, 3]), 9, false, Err(Refusal::NotEnoughStarted)),

@@ -367,10 +367,18 @@ impl StateMachine {
             | Command::Auth(_)
             | Command::Downgrade { .. } => None,
         };
+        let compaction_hash = if let Command::Compact { revision } = command {
+            Some(crate::maintenance::CompactionHash::new(self.machine.state().clone(), revision))
+        } else {
+            None
+        };
         let (began, what) = (std::time::Instant::now(), command.name());
         let Applied { reply, changes } = self.machine.apply_decided(term, command, decision);
         let index = self.last_applied.as_ref().map_or(0, |last| last.index) + 1;
         self.published.space.note_apply(began.elapsed(), index, what);
+        if let (Ok(_), Some(hash)) = (&reply, compaction_hash) {
+            self.published.compaction_hash.store(Some(Arc::new(hash)));
+        }
         if let Some(changes) = changes {
             pending.changes.push((self.machine.state().revision, changes));
         }

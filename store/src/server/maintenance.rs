@@ -147,10 +147,11 @@ impl Maintenance for MaintenanceService {
     async fn hash_kv(&self, request: Request<pb::HashKvRequest>) -> Answer<pb::HashKvResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
-        let hashed = self.0.store.hash_kv(request.revision).await?;
+        let hashed = self.0.store.hash_kv_for_client(request.revision).await?;
         Ok(Response::new(pb::HashKvResponse {
             header: convert::header(hashed.header),
-            hash: hashed.hash,
+            // An empty store hashes to 0, which JSON would leave out.
+            hash: hashed.hash.max(1),
             compact_revision: hashed.compact_revision,
             hash_revision: hashed.revision,
         }))

@@ -10,6 +10,8 @@ mod auth;
 mod burst_test;
 mod calls;
 mod cluster;
+#[cfg(test)]
+mod cluster_test;
 mod concurrency;
 mod convert;
 #[cfg(test)]

@@ -35,6 +35,7 @@ pub struct ClientRoutes {
     grpc: Router,
     gateway: Router,
     health: Router,
+    vars: Router,
     origins: Origins,
     fast_path: FastPath,
 }
@@ -74,6 +75,7 @@ impl ClientRoutes {
         let grpc = services.layer(layer).fallback(unknown);
         Self {
             gateway: gateway::router(Front::new(fast_path.clone(), grpc.clone()), access),
+            vars: http::vars_router(store.clone()),
             health: http::health_router(store, meters),
             grpc,
             fast_path,
@@ -117,7 +119,7 @@ impl ClientRoutes {
     }
 
     fn http_routes(&self) -> Router {
-        let routes = self.gateway.clone().merge(self.health.clone());
+        let routes = self.gateway.clone().merge(self.health.clone()).merge(self.vars.clone());
         http::allow_origins(routes, self.origins.clone())
     }
 

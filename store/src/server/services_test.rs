@@ -138,7 +138,7 @@ async fn equal_stores_hash_alike_at_every_revision() {
         let first = hash_kv(&remotes[0], revision).await.expect("it is hashed");
         let second = hash_kv(&remotes[1], revision).await.expect("it is hashed");
         let actual = (first.hash, first.compact_revision, first.hash_revision);
-        assert_eq!(actual, (second.hash, 9, revision));
+        assert_eq!(actual, (second.hash, if revision == 9 { -1 } else { 9 }, revision));
         hashes.push(first.hash);
     }
     let latest = hash_kv(&remotes[0], 0).await.expect("it is hashed");

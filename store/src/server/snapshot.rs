@@ -18,9 +18,10 @@ pub(super) fn format_asked(metadata: &MetadataMap) -> Result<SnapshotFormat, Sta
     }
 }
 
+/// Only the first response has the header.
 pub(super) fn blobs(
     snapshot: SnapshotReader,
-    header: Option<pb::ResponseHeader>,
+    mut header: Option<pb::ResponseHeader>,
 ) -> impl Stream<Item = Result<pb::SnapshotResponse, Status>> + Send {
     let version = snapshot.version.clone();
     let mut remaining = snapshot.total_size;
@@ -28,6 +29,11 @@ pub(super) fn blobs(
         let blob = piece.map_err(|error| Status::internal(format!("snapshot: {error}")))?;
         remaining = remaining.saturating_sub(blob.len() as u64);
         let version = version.clone();
-        Ok(pb::SnapshotResponse { header, remaining_bytes: remaining, blob, version })
+        Ok(pb::SnapshotResponse {
+            header: header.take(),
+            remaining_bytes: remaining,
+            blob,
+            version,
+        })
     })
 }

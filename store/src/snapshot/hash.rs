@@ -35,7 +35,7 @@ pub fn hash_kv(path: impl AsRef<Path>, revision: i64) -> Result<FileHash, FileHa
         let state = load(path, &Values::temporary(base::file::parent(path)))?.state;
         state.check_revision(revision)?;
         let revision = if revision > 0 { revision } else { state.revision };
-        let (hash, compact_revision) = (state.hash(revision), state.compacted);
+        let (hash, compact_revision) = (state.hash(revision).max(1), state.compacted);
         return Ok(FileHash { hash, revision, compact_revision });
     };
     let found = file.hash_kv(revision)?;

@@ -51,12 +51,12 @@ pub async fn end(
 /// The hash at the latest revision, if it is equal on all members.
 async fn agree(cluster: &Cluster) -> Result<(i64, u32), ClusterError> {
     let revision = cluster.admin(0).await?.linearizable_read().await?;
-    let first = cluster.admin(0).await?.hash(revision).await?;
+    let first = cluster.admin(0).await?.hash(0).await?;
     for slot in cluster.slots() {
         let admin = cluster.admin(slot).await?;
         // A linearizable read waits until the member has caught up.
         admin.linearizable_read().await?;
-        let hash = admin.hash(revision).await?;
+        let hash = admin.hash(0).await?;
         if hash != first {
             let what = format!("has hash {hash:?} at revision {revision} where m0 has {first:?}");
             return Err(cluster.members[slot].misbehaved(what));

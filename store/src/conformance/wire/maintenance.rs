@@ -53,6 +53,7 @@ async fn hash_at(wire: &Wire, revision: i64) -> pb::HashKvResponse {
 }
 
 pub async fn equal_content_hashes_alike(wire: &Wire) {
+    assert_ne!(hash_at(wire, 0).await.hash, 0);
     put(wire, "a", "1").await; // 2
     let first = hash_at(wire, 2).await;
     assert_eq!((first.hash_revision, first.compact_revision), (2, -1));
@@ -73,12 +74,16 @@ pub async fn a_hash_from_before_compaction(wire: &Wire) {
     for _ in 0..4 {
         put(wire, "a", "1").await; // 2 to 5
     }
+    let before = hash_at(wire, 4).await;
     let compaction = pb::CompactionRequest { revision: 4, physical: true };
     accepted(wire.kv().compact(compaction).await);
     let answer = wire.maintenance().hash_kv(pb::HashKvRequest { revision: 2 }).await;
     let text = "etcdserver: mvcc: required revision has been compacted";
     assert_eq!(refused(answer), refusal(Code::OutOfRange, text));
     assert_eq!(hash_at(wire, 5).await.compact_revision, 4);
+    accepted(wire.maintenance().defragment(pb::DefragmentRequest {}).await);
+    let after = hash_at(wire, 4).await;
+    assert_eq!((after.hash, after.compact_revision), (before.hash, -1));
 }
 
 pub async fn leadership_moves_to_members_alone(wire: &Wire) {

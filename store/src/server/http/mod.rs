@@ -4,6 +4,7 @@ mod cors;
 mod health;
 mod peers;
 mod probes;
+mod vars;
 mod version;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ pub(super) use cors::allow_origins;
 pub(super) use health::{HealthCounts, alarm_name};
 pub(super) use peers::router as peer_router;
 pub(super) use probes::CHECKS;
+pub(super) use vars::router as vars_router;
 pub(super) use version::cluster_version;
 
 use super::metrics::{self, Meters};
