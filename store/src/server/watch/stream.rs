@@ -288,8 +288,21 @@ impl WatchStream {
             self.fragmented = first + dealt_with;
             self.turn.1.push_front(WatchItem::Events { revision, events: Arc::clone(events) });
         }
-        self.access.store.published.meters.events.fetch_add(shown.len() as u64, Ordering::Relaxed);
-        self.send_with(&pb::WatchResponse { fragment, ..self.response(id, revision) }, &shown)
+        let response = pb::WatchResponse { fragment, ..self.response(id, revision) };
+        let sent = self.send_with(&response, &shown);
+        if sent.is_ok() {
+            let meters = &self.access.store.published.meters;
+            meters.events.fetch_add(shown.len() as u64, Ordering::Relaxed);
+        } else if !fragment && events[first].kv.mod_revision < revision {
+            // Joined revisions go one by one, so that the client gets those before a damaged value.
+            let parts = events[first..].chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision);
+            for part in parts.rev() {
+                let revision = part[0].kv.mod_revision;
+                self.turn.1.push_front(WatchItem::Events { revision, events: part.into() });
+            }
+            return Ok(());
+        }
+        sent
     }
 
     fn tick(&mut self) {
