@@ -119,6 +119,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             ["kubectl", "curl", "openssl", *upstream("etcdctl", "kube-apiserver")],
             needs_root=False,
         ),
+        Trial("etcd", [HERE / "etcd/run", tested, f"--peers={peers}", f"--logs={logs}/etcd", "stock", "ours"], [*LAB, "go", "curl"]),
         Trial("patroni", [HERE / "patroni/run", tested, f"--logs={logs}/patroni"], [*LAB, "patroni", "pg_config"]),
         Trial(
             "moving",
