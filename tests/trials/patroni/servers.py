@@ -1,4 +1,4 @@
-"""The members of the store, and the PostgreSQL servers under Patroni."""
+"""The PostgreSQL servers under Patroni."""
 
 import contextlib
 import json
@@ -22,35 +22,6 @@ def get(host: Host, port: int, path: str) -> str:
     client = Client(host.address, None, port=port)
     with contextlib.closing(client.connection):
         return client.send("GET", path)
-
-
-class Member(Host):
-    def __init__(self, lab: Lab, number: int, binary: Path) -> None:
-        super().__init__(lab, f"store{number}", number)
-        self._binary = binary
-        self.start()
-
-    def start(self) -> None:
-        client, peer = f"http://{self.address}:2379", f"http://{self.address}:2380"
-        self.process = self.launch(
-            self._binary,
-            "store",
-            f"--name={self.name}",
-            f"--data-dir={self.lab.work / self.name}",
-            f"--listen-client-urls={client}",
-            f"--advertise-client-urls={client}",
-            f"--listen-peer-urls={peer}",
-            f"--initial-advertise-peer-urls={peer}",
-            "--initial-cluster=" + ",".join(f"store{number}=http://{NETWORK}.{number}:2380" for number in NUMBERS),
-            "--corrupt-check-time=5s",
-        )
-
-    def leads(self) -> bool:
-        return self.process.poll() is None and "etcd_server_is_leader 1" in get(self, 2379, "/metrics").splitlines()
-
-    def is_healthy(self) -> bool:
-        """False without a leader, and under an alarm."""
-        return bool(json.loads(get(self, 2379, "/health"))["health"] == "true")
 
 
 class Database(Host):
