@@ -38,6 +38,7 @@ mod members_test;
 pub(crate) mod memory;
 mod network;
 mod pieces;
+mod round_trips;
 #[cfg(test)]
 mod rounds_test;
 mod service;

@@ -1,14 +1,12 @@
 //! Traffic with the other members, counted for `/metrics`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use async_trait::async_trait;
-use base::metrics::Histogram;
-use futures::StreamExt;
 use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt};
 use prost::Message;
 use store_proto::peer as pb;
 use tokio::time::Instant;
@@ -16,9 +14,10 @@ use tonic::Status;
 
 use super::identity::CallerIdentity;
 use super::network::{Peer, Responses};
+use super::round_trips::RoundTrips;
 
 /// Counters of the traffic with one member. Bytes are those of protobuf messages.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Traffic {
     pub sent_bytes: AtomicU64,
     pub received_bytes: AtomicU64,
@@ -27,28 +26,12 @@ pub(crate) struct Traffic {
     /// Heartbeats that failed or timed out.
     pub heartbeat_failures: AtomicU64,
     /// From a heartbeat to its response.
-    pub round_trips: Histogram,
+    pub round_trips: Arc<RoundTrips>,
     /// True from a message of the member until one of Raft's calls to it fails.
     pub is_active: AtomicBool,
     /// Times that `is_active` became false.
     pub disconnections: AtomicU64,
     last_failure: Mutex<Option<Instant>>,
-}
-
-impl Default for Traffic {
-    fn default() -> Self {
-        Self {
-            sent_bytes: AtomicU64::new(0),
-            received_bytes: AtomicU64::new(0),
-            failures: AtomicU64::new(0),
-            heartbeat_failures: AtomicU64::new(0),
-            is_active: AtomicBool::new(false),
-            disconnections: AtomicU64::new(0),
-            last_failure: Mutex::new(None),
-            // As in etcd: 16 bounds from 0.1 ms to 3.3 s.
-            round_trips: Histogram::new(Duration::from_micros(100), 16),
-        }
-    }
 }
 
 impl Traffic {
@@ -110,30 +93,16 @@ impl Peer for Counted {
         caller: CallerIdentity,
         requests: BoxStream<'static, pb::AppendRequest>,
     ) -> Result<Responses, Status> {
-        // When each request left, if it was a heartbeat. Responses come in the same order.
-        let heartbeats: Arc<Mutex<VecDeque<Option<Instant>>>> = Arc::default();
-        const POISON: &str = "no code panics while it holds the list";
-        let (traffic, left) = (Arc::clone(&self.traffic), Arc::clone(&heartbeats));
-        let requests = requests.inspect(move |request| {
-            traffic.sent(request);
-            if request.is_notice {
-                return;
-            }
-            // The response to a confirmation may lie unread for long.
-            let is_heartbeat = request.entries.is_empty() && !request.is_confirmation;
-            left.lock().expect(POISON).push_back(is_heartbeat.then(Instant::now));
-        });
-        let responses = self.peer.append(caller, requests.boxed()).await.inspect_err(|_| {
-            self.traffic.failures.fetch_add(1, Ordering::Relaxed);
-        })?;
         let traffic = Arc::clone(&self.traffic);
-        let responses = responses.inspect(move |response| {
-            traffic.outcome(response);
-            if let Some(Some(at)) = heartbeats.lock().expect(POISON).pop_front() {
-                traffic.round_trips.record(at.elapsed());
-            }
-        });
-        Ok(responses.boxed())
+        let requests = requests.inspect(move |request| traffic.sent(request)).boxed();
+        let peer = Arc::clone(&self.peer);
+        let open = |requests| async move { peer.append(caller, requests).await }.boxed();
+        let responses =
+            self.traffic.round_trips.append(requests, open).await.inspect_err(|_| {
+                self.traffic.failures.fetch_add(1, Ordering::Relaxed);
+            })?;
+        let traffic = Arc::clone(&self.traffic);
+        Ok(responses.inspect(move |response| traffic.outcome(response)).boxed())
     }
 
     async fn snapshot(

@@ -177,8 +177,8 @@ fn peers(page: &mut Page, store: &Embedded) {
         MetricType::Histogram,
         "Time from a heartbeat to its response.",
     );
-    for (member, traffic) in traffic.iter().filter(|(_, of)| of.round_trips.count() > 0) {
-        family.histogram(&[("To", &format!("{member:x}"))], &traffic.round_trips);
+    for (member, traffic) in traffic.iter().filter(|(_, of)| of.round_trips.times.count() > 0) {
+        family.histogram(&[("To", &format!("{member:x}"))], &traffic.round_trips.times);
     }
 }
 
