@@ -137,6 +137,16 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             [HERE / "gateway/run", tested, f"--peers={peers}", f"--logs={logs}/gateway", "suite", "certificates"],
             [*cluster, "busybox", "go", "openssl", "pebble"],
         ),
+        Trial(
+            "linearizability",
+            [HERE / "linearizability/run", tested, f"--peers={peers}", f"--logs={logs}/linearizability"],
+            [*LAB, "go"],
+        ),
+        Trial(
+            "alerts",
+            [HERE / "alerts/run", tested, f"--logs={logs}/alerts"],
+            [*LAB, "cc", "go", "jsonnet", "prometheus", "tc"],
+        ),
         Trial("crowd", [HERE / "crowd/run", tested, f"--logs={logs}/crowd"], [*cluster, "ss"]),
         Trial("nginx", [HERE / "nginx/run", tested, f"--logs={logs}/nginx"], [*cluster, "curl", "nginx", "openssl"]),
         Trial(
