@@ -48,7 +48,8 @@ func persistedRequests(recorded history) ([]model.EtcdRequest, error) {
 			return change.isEffectOf(operation, state)
 		})
 		if index < 0 {
-			return nil, fmt.Errorf("no request explains the step from revision %d to %+v", state.Revision, change)
+			return nil, fmt.Errorf("no request explains the step from revision %d to %+v; its values are those of %q",
+				state.Revision, change, change.writers(all, state))
 		}
 		ordered = append(ordered, candidates[index])
 		state, _ = state.Step(requestOf(candidates[index]))
@@ -107,7 +108,35 @@ func (c change) isEffectOf(operation porcupine.Operation, before model.EtcdState
 			return false
 		}
 	}
-	return true
+	return changedKeys(before, after) == len(c.events)
+}
+
+func changedKeys(before, after model.EtcdState) int {
+	count := 0
+	for index, value := range after.KeyValues {
+		// A step copies the pointers to the values that it leaves.
+		if value != before.KeyValues[index] {
+			count++
+		}
+	}
+	return count
+}
+
+// writers describes the requests that put one of the change's values, each with its response and the model's.
+func (c change) writers(all []porcupine.Operation, before model.EtcdState) []string {
+	describe := model.NonDeterministicModel(before.Keys).DescribeOperation
+	isInChange := func(part model.EtcdOperation) bool {
+		return slices.Contains(c.events, model.Event{Type: part.Type, Key: part.Put.Key, Value: part.Put.Value})
+	}
+	var found []string
+	for _, operation := range all {
+		request := requestOf(operation)
+		if request.Type == model.Txn && slices.ContainsFunc(request.Txn.AllOperations(), isInChange) {
+			_, expected := before.Step(request)
+			found = append(found, describe(request, operation.Output)+", expected "+describe(request, expected))
+		}
+	}
+	return found
 }
 
 func requestOf(operation porcupine.Operation) model.EtcdRequest {
