@@ -69,10 +69,9 @@ fn submit(store: &Embedded, request: pb::AppendRequest) -> Option<BoxFuture<'sta
 
 async fn append(raft: Raft<TypeConfig, StateMachine>, request: pb::AppendRequest) -> Outcome {
     let request = wire::take_append(request)?;
-    let previous = request.prev_log_id;
-    let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-    let response = raft.append_entries(request).await.map_err(stopped)?;
-    Ok(response.into_stream_result(previous, last))
+    let outcome = raft.append_entries(request).await.map_err(stopped)?;
+    // The protocol carries no hints: the leader searches for the last common entry.
+    Ok(outcome.map_err(Into::into))
 }
 
 /// Confirms the leader of `claimed`, unless this member has voted in a later term. A vote is in the

@@ -51,8 +51,9 @@ fn question(message: &[u8]) {
     let Ok(message) = pb::Question::decode(message) else { return };
     match message.question {
         Some(Question::Vote(ballot) | Question::PreVote(ballot)) => {
-            let Ok(request) = wire::take_ballot(ballot) else { return };
-            let again = wire::take_ballot(wire::put_ballot(&request)).expect("just written");
+            let own = Some(Vote::new(1, 2));
+            let Ok(request) = wire::take_ballot(ballot, own) else { return };
+            let again = wire::take_ballot(wire::put_ballot(&request), own).expect("just written");
             assert_eq!(format!("{again:?}"), format!("{request:?}"));
         }
         Some(Question::HandOver(handover)) => {

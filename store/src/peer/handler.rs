@@ -152,11 +152,11 @@ impl PeerHandler {
         traffic.received_bytes.fetch_add(question_bytes, Ordering::Relaxed);
         let answer = match question {
             Question::Vote(ballot) => {
-                let response = store.raft.vote(wire::take_ballot(ballot)?).await;
+                let response = store.raft.vote(wire::take_ballot(ballot, store.log.vote())?).await;
                 Answer::Vote(wire::put_ballot_answer(&response.map_err(stopped)?))
             }
             Question::PreVote(ballot) => {
-                let response = store.raft.pre_vote(wire::take_ballot(ballot)?).await;
+                let response = store.raft.pre_vote(wire::take_ballot(ballot, None)?).await;
                 Answer::Vote(wire::put_ballot_answer(&response.map_err(stopped)?))
             }
             Question::HandOver(handover) => {

@@ -126,13 +126,21 @@ pub(crate) fn put_ballot(request: &VoteRequest<TypeConfig>) -> pb::Ballot {
     pb::Ballot {
         vote: Some(put_vote(&request.vote)),
         last: request.last_log_id.as_ref().map(put_log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
-pub(crate) fn take_ballot(ballot: pb::Ballot) -> Result<VoteRequest<TypeConfig>, Status> {
-    let mut request = VoteRequest::new(take_vote(ballot.vote)?, ballot.last.map(take_log_id));
-    request.leadership_transfer = ballot.leadership_transfer;
+/// A ballot does not name the leader that has handed over. That one led in the term before the ballot's, so
+/// it is the leader of the `own` vote if that has this term.
+pub(crate) fn take_ballot(
+    ballot: pb::Ballot,
+    own: Option<Vote>,
+) -> Result<VoteRequest<TypeConfig>, Status> {
+    let vote = take_vote(ballot.vote)?;
+    let term_before = vote.leader_id.term.checked_sub(1);
+    let mut request = VoteRequest::new(vote, ballot.last.map(take_log_id));
+    request.leadership_transfer_from =
+        own.filter(|own| ballot.leadership_transfer && Some(own.leader_id.term) == term_before);
     Ok(request)
 }
 
@@ -242,6 +250,19 @@ mod tests {
         let back = take_append(put_append(request.clone())).expect("the message is whole");
         assert_eq!(format!("{back:?}"), format!("{request:?}"));
         assert_eq!(back.entries, request.entries);
+    }
+
+    #[test]
+    fn a_handover_ends_only_the_lease_of_the_term_before() {
+        let own = Vote { leader_id: LeaderId::new(4, 2), committed: true };
+        for (term, leadership_transfer, expected) in
+            [(5, true, Some(own)), (5, false, None), (4, true, None), (6, true, None)]
+        {
+            let vote = Some(put_vote(&Vote::new(term, 3)));
+            let ballot = pb::Ballot { vote, last: None, leadership_transfer };
+            let request = take_ballot(ballot, Some(own)).expect("the message is whole");
+            assert_eq!(request.leadership_transfer_from, expected, "term {term}");
+        }
     }
 
     #[test]

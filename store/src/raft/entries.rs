@@ -114,6 +114,12 @@ impl Log {
         self.memberships.last().map(|(_, membership)| membership)
     }
 
+    /// The membership in the unapplied entry at `index`, if it has one.
+    pub fn membership_at(&self, index: u64) -> Option<&Membership> {
+        let found = self.memberships.binary_search_by_key(&index, |(at, _)| *at).ok()?;
+        Some(&self.memberships[found].1)
+    }
+
     /// The first entries of `range` that the log holds, until they have `bytes`; at least one if there
     /// is any.
     pub fn find(&self, range: Range<u64>, bytes: usize) -> Found {

@@ -11,10 +11,11 @@ use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
-use openraft::OptionalSend;
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
+use openraft::{EntryPayload, OptionalSend};
 use store_state::failpoint;
 use tokio::sync::{Notify, watch};
 
@@ -36,6 +37,14 @@ const ABSENT_PAUSE: Duration = Duration::from_millis(10);
 
 /// Pause before replication tries again to read an entry that it could not.
 const UNREADABLE_PAUSE: Duration = Duration::from_secs(1);
+
+/// No command is empty.
+const PLACEHOLDER: Payload = EntryPayload::Normal(Proposal(Bytes::new()));
+
+/// True if `entry` has only the id of an entry, whose content is in the log.
+pub fn is_placeholder(entry: &Entry) -> bool {
+    entry.payload == PLACEHOLDER
+}
 
 /// An applied entry that replication cannot read.
 #[derive(Clone, Debug, Default)]
@@ -152,6 +161,10 @@ impl LogStore {
         }
     }
 
+    pub fn vote(&self) -> Option<Vote> {
+        self.lock().vote
+    }
+
     /// The last entry's id, and the last membership among the entries.
     pub fn last_membership(&self) -> (Option<LogId>, Option<Membership>) {
         let log = self.lock();
@@ -167,7 +180,7 @@ impl LogStore {
     }
 
     /// The entries of `range`, read as they are taken. Those that were taken may leave memory.
-    fn to_apply(&self, range: Range<u64>) -> BoxStream<'static, io::Result<Entry>> {
+    pub fn to_apply(&self, range: Range<u64>) -> BoxStream<'static, io::Result<Entry>> {
         let chunks =
             futures::stream::try_unfold((self.clone(), range), |(log, range)| async move {
                 if range.is_empty() {
@@ -182,7 +195,7 @@ impl LogStore {
         chunks.try_flatten().boxed()
     }
 
-    fn note_applied(&self, before: u64) {
+    pub fn note_applied(&self, before: u64) {
         let mut log = self.lock();
         log.applied_before = before;
         log.evict();
@@ -283,7 +296,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         }
     }
 
-    /// Only the state machine reads this way.
+    /// Only the state machine's worker reads this way. It collects the whole range, however large, so it gets
+    /// [placeholders](is_placeholder), and the state machine reads each entry when it applies it.
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -291,11 +305,20 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        self.to_apply(half_open(&range))
+        let log = self.lock();
+        let (wanted, held) = (half_open(&range), log.indexes());
+        let indexes = wanted.start.max(held.start)..wanted.end.min(held.end);
+        let placeholder = |log_id: LogId| {
+            // openraft answers a change of members with the entry's membership.
+            let membership = log.membership_at(log_id.index).cloned();
+            Ok(Entry { log_id, payload: membership.map_or(PLACEHOLDER, EntryPayload::Membership) })
+        };
+        let entries: Vec<_> = indexes.filter_map(|at| log.log_id(at)).map(placeholder).collect();
+        futures::stream::iter(entries)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(self.lock().vote)
+        Ok(self.vote())
     }
 
     /// Only replication reads this way. A former leader's may ask for entries that were truncated or

@@ -45,7 +45,7 @@ async fn append(log: &LogStore, entries: &[Entry]) {
 
 /// Reads everything as the state machine does, which lets the entries leave memory.
 async fn apply(log: &mut LogStore) -> std::io::Result<Vec<Entry>> {
-    log.entries_stream(..).await.try_collect().await
+    log.to_apply(0..u64::MAX).try_collect().await
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn only_a_leader_keeps_applied_entries_and_damage_to_the_others_is_named()
     assert!(error.contains("0000000000000001.wal at offset"), "{error}");
 
     log.save_vote(&Vote::new(2, 9)).await.expect("the vote is written");
-    let last: Vec<Entry> = log.entries_stream(19..).await.try_collect().await.expect("in memory");
+    let last: Vec<Entry> = log.to_apply(19..u64::MAX).try_collect().await.expect("in memory");
     assert!(last == model[19..]);
     assert!(log.try_get_log_entries(19..).await.is_err(), "a follower keeps no applied entry");
     wal.stop().await;

@@ -11,13 +11,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::task::handoff;
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use store_state::failpoint;
 
 use super::entries::command_bytes;
-use super::log::LogStore;
+use super::log::{LogStore, is_placeholder};
 use super::snapshot_policy::Backlog;
 use super::snapshots::{Builder, Current, Snapshot};
 use super::tuning::is_light;
@@ -56,6 +57,8 @@ pub struct StateMachine {
     backlog: Backlog,
     /// True while the log since the last snapshot has an entry that the former release cannot replay.
     has_cleanup: bool,
+    /// The source of the entries for which openraft has placeholders. Set by [`Self::replay`].
+    log: LogStore,
 }
 
 /// Initial state of a state machine.
@@ -159,6 +162,7 @@ impl StateMachine {
             snapshots,
             backlog,
             has_cleanup,
+            log: LogStore::default(),
         }
     }
 
@@ -211,7 +215,35 @@ impl StateMachine {
             let entries = covered.end.saturating_sub(covered.start);
             self.backlog = Backlog::found(snapshots.bytes(), entries, log.bytes_on_disk(&covered));
         }
-        self.apply(log.committed_from(first).map_ok(|entry| (entry, None))).await
+        self.log = log.clone();
+        self.apply_entries(log.committed_from(first), Vec::new()).await
+    }
+
+    /// Applies `entries` in batches. `responders` has an item for each of them, as far as it reaches.
+    async fn apply_entries(
+        &mut self,
+        mut entries: BoxStream<'static, io::Result<Entry>>,
+        responders: Vec<Option<ApplyResponder<TypeConfig>>>,
+    ) -> io::Result<()> {
+        let mut responders = responders.into_iter();
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while let Some(entry) = entries.next().await {
+            let entry = Decoded::of((entry?, responders.next().flatten()))?;
+            bytes += entry.command_bytes;
+            batch.push(entry);
+            if batch.len() >= PUBLISH_BATCH || bytes >= PUBLISH_BYTES {
+                self.apply_batch(std::mem::take(&mut batch)).await?;
+                bytes = 0;
+            }
+        }
+        if !batch.is_empty() {
+            self.apply_batch(batch).await?;
+        }
+        if responders.next().is_some() {
+            return Err(io::Error::other("the log lacks a committed entry"));
+        }
+        self.request_snapshot();
+        Ok(())
     }
 
     /// The index of the first entry that the snapshot does not cover.
@@ -422,25 +454,20 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok((self.last_applied, self.membership.clone()))
     }
 
-    async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
+    async fn apply<Strm>(&mut self, entries: Strm) -> Result<(), io::Error>
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while let Some(item) = entries.next().await {
-            let entry = Decoded::of(item?)?;
-            bytes += entry.command_bytes;
-            batch.push(entry);
-            if batch.len() >= PUBLISH_BATCH || bytes >= PUBLISH_BYTES {
-                self.apply_batch(std::mem::take(&mut batch)).await?;
-                bytes = 0;
-            }
-        }
-        if !batch.is_empty() {
-            self.apply_batch(batch).await?;
-        }
-        self.request_snapshot();
-        Ok(())
+        let (entries, responders): (Vec<Entry>, Vec<_>) = entries.try_collect().await?;
+        let Some(first) = entries.first().map(|first| first.log_id.index) else { return Ok(()) };
+        let range = first..first + entries.len() as u64;
+        let entries = if entries.iter().any(is_placeholder) {
+            self.log.to_apply(range)
+        } else {
+            self.log.note_applied(range.end);
+            futures::stream::iter(entries).map(Ok).boxed()
+        };
+        self.apply_entries(entries, responders).await
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {

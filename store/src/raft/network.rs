@@ -22,7 +22,7 @@ use openraft::errors::{
 };
 use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendResult,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
@@ -296,11 +296,11 @@ impl RaftNetworkV2<TypeConfig> for Client {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Failure> {
+    ) -> Result<AppendResult<TypeConfig>, Failure> {
         let input = futures::stream::iter([request]);
         let mut answers = self.stream_append(input, option).await?;
         match answers.next().await {
-            Some(answer) => Ok(answer?.into()),
+            Some(answer) => answer,
             None => unreachable!("a request is answered or fails"),
         }
     }
@@ -309,10 +309,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Failure>>, Failure>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, Failure>>, Failure>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -337,7 +334,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
                 match exchange.next().await {
                     Some(Ok(Ok(matched))) => Some((Ok(Ok(matched)), Some(exchange))),
                     // After any other answer the member has ended the stream.
-                    Some(last) => Some((last, None)),
+                    Some(last) => Some((last.map(|outcome| outcome.map_err(Into::into)), None)),
                     None => {
                         let Exchange { client, session, .. } = exchange;
                         client.session = Some(session);

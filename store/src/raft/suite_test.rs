@@ -30,8 +30,10 @@ struct InMemory;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine> for InMemory {
     async fn build(&self) -> Storage<()> {
-        let machine = StateMachine::in_memory(Identity::default(), published());
-        Ok(((), LogStore::default(), machine))
+        let log = LogStore::default();
+        let mut machine = StateMachine::in_memory(Identity::default(), published());
+        machine.replay(&log).await.expect("an empty log is applied");
+        Ok(((), log, machine))
     }
 }
 
@@ -56,7 +58,8 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnD
         let recovered = wal::recover(&wal, options).expect("an empty log is readable");
         let log = LogStore::recovered(recovered.log, recovered.wal);
         let home = SnapshotDir::new(snapshots);
-        let machine = StateMachine::on_disk(Identity::default(), published(), home, None);
+        let mut machine = StateMachine::on_disk(Identity::default(), published(), home, None);
+        machine.replay(&log).await.expect("an empty log is applied");
         Ok((dir, log, machine))
     }
 }

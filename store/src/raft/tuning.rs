@@ -81,7 +81,7 @@ pub fn config(cluster_name: &str, cluster: &Cluster) -> Config {
         enable_elect: false,
         max_payload_entries: APPEND_BATCH,
         max_append_entries: Some(APPEND_BATCH),
-        api_batch_capacity: APPEND_BATCH,
+        api_batch_capacity: Some(APPEND_BATCH),
         // We trigger snapshots ourselves, by bytes as well as by entries, and purge ourselves.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,

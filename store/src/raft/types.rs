@@ -81,6 +81,7 @@ openraft::declare_raft_types!(
 );
 
 pub type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub type Payload = openraft::EntryPayload<Proposal, Membership>;
 pub type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
 pub type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
 pub type Membership = openraft::Membership<u64, MemberNode>;

@@ -3,7 +3,7 @@
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{EntryPayload, ServerState};
 
-use crate::raft::types::{Entry, Proposal, term_of};
+use crate::raft::types::{Entry, Payload, Proposal, term_of};
 use crate::{AlarmKind, Embedded};
 
 /// A member's Raft state at one moment.
@@ -35,9 +35,7 @@ pub struct LoggedEntry {
 }
 
 /// The checksum of an entry's content.
-pub(crate) fn checksum(
-    payload: &EntryPayload<Proposal, u64, crate::raft::types::MemberNode>,
-) -> u32 {
+pub(crate) fn checksum(payload: &Payload) -> u32 {
     match payload {
         EntryPayload::Blank => 0,
         EntryPayload::Normal(Proposal(command)) => crc32c::crc32c(command),
