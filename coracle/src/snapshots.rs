@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use ctl::{Hash, Progress, Restore, RestoredAs, SnapshotFiles, SnapshotStatus};
+use store::MemberFolder;
 use store::snapshot::{self, Phase, RestoreOptions, SnapshotFormat};
 
 pub struct StoreSnapshots;
@@ -28,13 +29,20 @@ impl SnapshotFiles for StoreSnapshots {
             bump_revision: restore.bump_revision,
             ..RestoreOptions::default()
         };
-        let (dir, options) = match &restore.member {
+        let on_progress = |progress| on_progress(convert_progress(progress));
+        match &restore.member {
             RestoredAs::Host => {
                 if !snapshot::is_unfinished(local::data_dir::store_path(&restore.data_dir)) {
                     refuse_non_empty(&restore.data_dir)?;
                 }
                 let name = local::node_name::host_name();
-                (local::data_dir::store_path(&restore.data_dir), RestoreOptions { name, ..options })
+                let dir = local::data_dir::store_path(&restore.data_dir);
+                snapshot::restore(
+                    &restore.snapshot,
+                    dir,
+                    RestoreOptions { name, ..options },
+                    &on_progress,
+                )?;
             }
             RestoredAs::Member { name, initial_cluster, token, peer_urls, wal_dir } => {
                 let options = RestoreOptions {
@@ -45,12 +53,13 @@ impl SnapshotFiles for StoreSnapshots {
                     wal_dir: wal_dir.clone(),
                     ..options
                 };
-                (restore.data_dir.clone(), options)
+                MemberFolder::new(&restore.data_dir).restore(
+                    &restore.snapshot,
+                    options,
+                    &on_progress,
+                )?;
             }
-        };
-        snapshot::restore(&restore.snapshot, dir, options, &|progress| {
-            on_progress(convert_progress(progress))
-        })?;
+        }
         Ok(())
     }
 

@@ -245,7 +245,7 @@ fn what_cannot_be_is_refused_with_a_reason() {
             1,
             "garbage.pem holds no PEM certificate",
         ),
-        ([&sockets[..], &["--data-dir", own]].concat(), 1, "is the data directory of an etcd"),
+        ([&sockets[..], &["--data-dir", own]].concat(), 1, "cannot take over etcd's data"),
         ([&sockets[..], &["--data-dir", of_cluster]].concat(), 1, "with all its Secrets"),
         ([&sockets[..], &["--data-dir", cluster]].concat(), 1, "start it with `coracle up"),
         (
@@ -283,10 +283,11 @@ async fn a_member_with_damaged_files_says_what_to_do() {
     remote.put(put("b", "2")).await.expect("written");
     drop(remote);
     assert_eq!(member.end(Signal::SIGTERM).code(), Some(0));
-    let log = only_file(&data.join("wal"), ".wal");
-    let identity = data.join("member.json");
+    let files = store::MemberFolder::new(&data).store();
+    let log = only_file(&files.join("wal"), ".wal");
+    let identity = files.join("member.json");
     // With sled, the member would replace the damaged files itself.
-    std::fs::remove_dir_all(data.join("sled")).expect("it is removed");
+    std::fs::remove_dir_all(files.join("sled")).expect("it is removed");
     for (file, advice) in [(&log, "coracle salvage --data-dir"), (&identity, "add it anew")] {
         let whole = std::fs::read(file).expect("the file is readable");
         let mut damaged = whole.clone();

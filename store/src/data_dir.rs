@@ -4,6 +4,7 @@
 //!  LOCK           flocked while a process runs the member; holds its pid
 //!  member.json    format, cluster and member id; written before anything else, so a directory
 //!                 without it that holds other files is not ours
+//!  directories.json  the random id of this directory, and those of the peers'; only in a cluster of several
 //!  wal/  snap/    truth: the log, and snapshots that cover what the log no longer holds; `wal` is a
 //!                 link where the log has a disk of its own
 //!  wal.synced     how far the log is synced
@@ -22,6 +23,7 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base::file::Survives;
 use rustix::fs::FlockOperation;
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
@@ -34,6 +36,11 @@ const FORMAT: u32 = 1;
 const LOCK: &str = "LOCK";
 const MEMBER: &str = "member.json";
 const WAL: &str = "wal";
+const WAL_MARK: &str = "wal.synced";
+const SNAPSHOTS: &str = "snap";
+const SLED: &str = "sled";
+const DIRECTORIES: &str = "directories.json";
+const RESERVE: [&str; 2] = ["reserve.0", "reserve.1"];
 const ETCD_GUARD: &str = "member";
 /// Content of the file, for people who open it.
 const ETCD_GUARD_TEXT: &str = "\
@@ -46,7 +53,7 @@ pub(crate) const RESTORING: &str = "restoring";
 
 /// Names that a data directory may contain before `member.json` is written. `fixtures` holds
 /// self-signed certificates.
-const INITIAL_FILES: [&str; 4] = [LOCK, "member.json.tmp", WAL, "fixtures"];
+pub(crate) const INITIAL_FILES: [&str; 4] = [LOCK, "member.json.tmp", WAL, "fixtures"];
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -97,6 +104,10 @@ impl DataDir {
     ) -> Result<Self, OpenError> {
         std::fs::create_dir_all(path).map_err(io_error("create directory", path))?;
         refuse_foreign(path)?;
+        // A script that restores etcd has put it there. A link in place of the identity file leads into it.
+        if path.join(ETCD_GUARD).is_dir() && !path.join(MEMBER).is_symlink() {
+            return Err(OpenError::MemberFolder { path: path.join(ETCD_GUARD) });
+        }
         let lock = lock(path)?;
         if let Some(wal) = wal {
             place_wal(path, wal)?;
@@ -160,7 +171,7 @@ impl DataDir {
 
     /// The files that hold space for the log.
     pub fn reserve(&self) -> [PathBuf; 2] {
-        ["reserve.0", "reserve.1"].map(|name| self.path.join(name))
+        RESERVE.map(|name| self.path.join(name))
     }
 
     pub fn wal(&self) -> PathBuf {
@@ -169,7 +180,7 @@ impl DataDir {
 
     /// The file that records how far the log is synced.
     pub fn wal_mark(&self) -> PathBuf {
-        self.path.join("wal.synced")
+        self.path.join(WAL_MARK)
     }
 
     pub fn snapshots(&self) -> PathBuf {
@@ -177,7 +188,7 @@ impl DataDir {
     }
 
     pub fn sled(&self) -> PathBuf {
-        self.path.join("sled")
+        self.path.join(SLED)
     }
 
     /// The write-behind database.
@@ -191,6 +202,26 @@ impl DataDir {
 
     pub fn summary(&self) -> PathBuf {
         self.sled().join("summary")
+    }
+
+    pub fn directories(&self) -> PathBuf {
+        self.path.join(DIRECTORIES)
+    }
+
+    /// Removes the files of a stopped member. Its identity goes last, so that a crash leaves a blank member.
+    pub fn clear(&self) -> io::Result<()> {
+        base::file::remove(&self.wal_mark(), Survives::PowerLoss)?;
+        // The log's directory may lie elsewhere.
+        for entry in entries(&self.wal())? {
+            base::file::remove(&entry?.path(), Survives::PowerLoss)?;
+        }
+        for folder in [self.sled(), self.snapshots()] {
+            base::file::optional(std::fs::remove_dir_all(folder))?;
+        }
+        for name in RESERVE.into_iter().chain([ETCD_GUARD, MEMBER]) {
+            base::file::remove(&self.path.join(name), Survives::PowerLoss)?;
+        }
+        Ok(())
     }
 
     /// Unlocks the directory for another process.
@@ -213,6 +244,14 @@ pub fn guard_from_etcd(path: &Path) {
     }
 }
 
+/// True if `path` has the name of a file that a member keeps in its directory.
+pub(crate) fn is_own_file(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.strip_suffix(".tmp").unwrap_or(&name);
+    [LOCK, MEMBER, DIRECTORIES, WAL, WAL_MARK, SNAPSHOTS, SLED, RESTORING].contains(&name)
+        || RESERVE.contains(&name)
+}
+
 /// Names that file systems and tools put into a directory that is otherwise empty.
 const INCIDENTAL: [&str; 6] = ["lost+found", ".snapshot", ".zfs", ".DS_Store", ".keep", ".gitkeep"];
 
@@ -225,7 +264,7 @@ pub fn entries(dir: &Path) -> io::Result<impl Iterator<Item = io::Result<DirEntr
 
 /// The snapshot directory in the data directory `path`.
 pub fn snapshots_in(path: &Path) -> PathBuf {
-    path.join("snap")
+    path.join(SNAPSHOTS)
 }
 
 /// The identity file in the data directory `path`.
@@ -262,16 +301,18 @@ fn write_member_on(disk: &dyn Disk, path: &Path, identity: Identity) -> Result<(
     let content = MemberFile::of(identity);
     let mut bytes = serde_json::to_vec_pretty(&content).expect("plain strings are valid JSON");
     bytes.push(b'\n');
-    let temporary = path.join("member.json.tmp");
     let target = path.join(MEMBER);
-    let write = || {
-        let file = disk.create_growing(&temporary)?;
-        file.write_at(&bytes, 0)?;
-        file.sync()?;
-        disk.rename(&temporary, &target)?;
-        disk.sync_dir(path)
-    };
-    write().map_err(io_error("write", &target))
+    replace_file(disk, &target, &bytes).map_err(io_error("write", &target))
+}
+
+/// Replaces a small file, atomically and durably.
+pub(crate) fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let temporary = base::file::with_ending(path, "tmp");
+    let file = disk.create_growing(&temporary)?;
+    file.write_at(bytes, 0)?;
+    file.sync()?;
+    disk.rename(&temporary, path)?;
+    disk.sync_dir(base::file::parent(path))
 }
 
 /// Reads `member.json`. A file of another kind is foreign; one that is nearly right, or does not
@@ -371,7 +412,7 @@ fn unless_ours(dir: &Path, error: OpenError) -> OpenError {
     }
 }
 
-fn lock(dir: &Path) -> Result<File, OpenError> {
+pub(crate) fn lock(dir: &Path) -> Result<File, OpenError> {
     let path = dir.join(LOCK);
     let mut file = OpenOptions::new()
         .read(true)

@@ -32,6 +32,7 @@ use crate::config::Config;
 use crate::data_dir::DataDir;
 use crate::failure::Failure;
 use crate::maintenance::{Proposals, Reserve};
+use crate::membership::Admission;
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;
 use crate::raft::log::LogStore;
@@ -76,6 +77,10 @@ pub struct Member {
     belonged: AtomicBool,
     /// True once the cluster knows this member's name and client URLs.
     ready: watch::Sender<bool>,
+    pub(crate) admission: Arc<Admission>,
+    /// The last entry in the log after a crash, which this member may have applied and served. 0 once it has
+    /// caught up.
+    served_before: AtomicU64,
     /// Held while members are changed: one change at a time.
     pub(crate) changes: tokio::sync::Mutex<()>,
     /// Changes of members under way.
@@ -85,8 +90,8 @@ pub struct Member {
     /// True while a joined member is being promoted.
     pub(crate) promoting: AtomicBool,
     failed: watch::Sender<Option<Failure>>,
-    stop: CancellationToken,
-    tasks: TaskTracker,
+    pub(crate) stop: CancellationToken,
+    pub(crate) tasks: TaskTracker,
     pub(crate) log: LogStore,
     /// `None` for a member in memory.
     pub(crate) disk: Option<OnDisk>,
@@ -125,6 +130,41 @@ impl Embedded {
     ) -> BoxFuture<'_, Result<SnapshotReader, Error>> {
         Box::pin(async move {
             self.linearize().await?;
+            self.snapshot_of_applied(format).await
+        })
+    }
+
+    /// As [`Embedded::snapshot_as`], but a member without a quorum gives what it has applied, as etcd does. That
+    /// is the first step of a recovery.
+    pub(crate) async fn best_snapshot(
+        &self,
+        format: SnapshotFormat,
+    ) -> Result<SnapshotReader, Error> {
+        let mut leadership = self.leadership();
+        let led = leadership.wait_for(|now| now.leader.is_some());
+        let election = 2 * self.config.cluster.election_timeout;
+        if tokio::time::timeout(election, led).await.is_ok() {
+            match self.linearize().await {
+                Ok(()) => return self.snapshot_of_applied(format).await,
+                Err(error) if self.leader().is_some() => return Err(error),
+                Err(_) => {}
+            }
+        }
+        self.check_running()?;
+        let last = self.log.last().map_or(0, |last| last.index);
+        tracing::warn!(
+            unapplied_entries = last.saturating_sub(self.published.applied_index()),
+            "saving a snapshot without a quorum: it may lack writes that other members have, and it lacks the \
+             unapplied entries, which --force-new-cluster would keep"
+        );
+        self.snapshot_of_applied(format).await
+    }
+
+    fn snapshot_of_applied(
+        &self,
+        format: SnapshotFormat,
+    ) -> BoxFuture<'_, Result<SnapshotReader, Error>> {
+        Box::pin(async move {
             let captured = self
                 .raft
                 .with_state_machine(|machine| {
@@ -161,9 +201,23 @@ impl Embedded {
                 {
                     tracing::debug!(%error, "no summary is left; the next start checks all files");
                 }
+                self.remove_if_refused(disk);
                 disk.dir.release();
             }
         })
+    }
+
+    /// Empties the directory of a member that was refused before it had any data, so that the next start may join.
+    fn remove_if_refused(&self, disk: &OnDisk) {
+        let is_refused =
+            matches!(*self.failed.borrow(), Some(Failure::Forgotten(_) | Failure::Outsider));
+        let is_empty = self.is_blank() && self.log.purged_index().is_none();
+        if is_refused
+            && is_empty
+            && let Err(error) = disk.dir.clear()
+        {
+            tracing::warn!(%error, "empty {} before the next start", disk.dir.path().display());
+        }
     }
 
     /// Like [`Embedded::shutdown`], for a member whose directory is about to be removed: sled is not updated.
@@ -230,6 +284,14 @@ impl Embedded {
             first
         });
         Error::Fatal { reason }
+    }
+
+    /// Ends a member that has no place in its cluster any more.
+    pub(crate) fn end_with(&self, failure: Failure) {
+        drop(self.fail_with(failure));
+        self.raft.runtime_config().elect(false);
+        self.stop.cancel();
+        self.published.hub.close();
     }
 
     /// Refuses everything once the member is stopped.

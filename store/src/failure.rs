@@ -9,6 +9,19 @@ use crate::types::Damaged;
 pub enum Failure {
     #[error("{}", REMOVED)]
     Removed,
+    /// The others know this member, and its data directory is empty. The text ends with etcd's.
+    #[error(
+        "the data directory is empty, though this member has run; start it with --initial-cluster-state existing, \
+         and it rejoins under a new ID: member {0:x} has already been bootstrapped"
+    )]
+    Forgotten(u64),
+    /// The members at its peers' addresses have a quorum with another history.
+    #[error(
+        "the other members have another history than this data directory: they or it were restored, or created anew. \
+         To join them, move the directory aside and start with an empty one (with --initial-cluster-state existing); \
+         to keep this data instead, stop them and start this member with --force-new-cluster"
+    )]
+    Outsider,
     /// The check at its start found another hash than these members have.
     #[error("this member differs from members {0:x?}")]
     Diverged(Vec<u64>),

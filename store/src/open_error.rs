@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use crate::failure::Failure;
 use crate::snapshot::SnapshotError;
 use crate::wal::WalError;
 
@@ -66,6 +67,14 @@ pub enum OpenError {
         dir = .dir.display()
     )]
     MissingSnapshot { dir: PathBuf, purged: u64 },
+    #[error("the write-ahead log in {dir} is empty, though this member has had one; {WAY_OUT}", dir = .dir.display())]
+    LostLog { dir: PathBuf },
+    #[error(
+        "{path} is a folder, but this store's data lies beside it and would be used instead; restore into an empty \
+         directory with `coracle ctl snapshot restore`, or remove the folder",
+        path = .path.display()
+    )]
+    MemberFolder { path: PathBuf },
     /// The only member is damaged, and a start may lose acknowledged writes.
     #[error(
         "{damage}; a start may lose writes. Run `coracle salvage --data-dir {dir}`, which shows the \
@@ -76,6 +85,9 @@ pub enum OpenError {
     /// The cluster configuration is contradictory, or does not match the running cluster.
     #[error("{reason}")]
     Cluster { reason: String },
+    /// The running members know better than this directory.
+    #[error(transparent)]
+    Refused(Failure),
     #[error("store did not start: {reason}")]
     Raft { reason: String },
 }
@@ -87,6 +99,7 @@ impl OpenError {
         match self {
             Self::DamagedMember { .. }
             | Self::MissingSnapshot { .. }
+            | Self::LostLog { .. }
             | Self::NeedsSalvage { .. } => true,
             Self::Wal(error) => matches!(error, WalError::Corrupt { .. }),
             Self::Snapshot { reason } => {
@@ -94,12 +107,14 @@ impl OpenError {
             }
             Self::Locked { .. }
             | Self::Foreign { .. }
+            | Self::MemberFolder { .. }
             | Self::Unfinished { .. }
             | Self::UnknownFormat { .. }
             | Self::WalElsewhere { .. }
             | Self::WalNotEmpty { .. }
             | Self::Io { .. }
             | Self::Cluster { .. }
+            | Self::Refused(_)
             | Self::Raft { .. } => false,
         }
     }

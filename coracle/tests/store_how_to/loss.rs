@@ -82,3 +82,47 @@ async fn a_lost_quorum_is_made_anew_around_one_member() {
     let (_, there) = contents(&*hosts.connect('b').await, 0).await;
     assert!(there.len() >= 100, "what was there before is there: {}", acknowledged[0]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_has_lost_its_disk_rejoins_without_a_command() {
+    let hosts = Hosts::new();
+    let mut members = hosts.start_all(&NAMES, &document::first_start());
+    let load = Load::start(vec![hosts.connect('a').await, hosts.connect('b').await]);
+    load.grow(50).await;
+    let lost = hosts.id('a', 'c');
+    drop(members.pop());
+    std::fs::remove_dir_all(hosts.data('c').join("member")).expect("it was there");
+    let refused = hosts.run('c', &document::first_start());
+    let error = String::from_utf8_lossy(&refused.stderr).into_owned();
+    assert_eq!(refused.status.code(), Some(1), "{error}");
+    assert!(error.contains("--initial-cluster-state existing"), "{error}");
+
+    members.extend(
+        hosts.start_all(&['c'], &document::command("A member has lost its disk", "coracle store")),
+    );
+    let acknowledged = load.stop().await;
+    assert_kept(&contents(&*hosts.connect('c').await, 0).await.1, &acknowledged);
+    assert_ne!(hosts.id('c', 'c'), lost);
+    assert_eq!(hosts.run_ok('c', "coracle ctl member list").lines().count(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_member_gives_a_snapshot() {
+    let hosts = Hosts::new();
+    let mut members = hosts.start_all(&NAMES, &document::first_start());
+    let load = Load::start(vec![hosts.connect('a').await]);
+    load.grow(20).await;
+    load.stop().await;
+    let (revision, _) = contents(&*hosts.connect('a').await, 0).await;
+    members.truncate(1);
+    let mut save =
+        hosts.shell('a', &document::command("Backup and restore", "coracle ctl snapshot save"));
+    assert!(
+        save.env("ETCDCTL_ENDPOINTS", hosts.endpoint('a')).status().expect("it runs").success()
+    );
+    assert_eq!(
+        store::snapshot::status(hosts.file('a', "backup.db")).expect("it is whole").revision,
+        revision
+    );
+    members[0].wait_for_log("saving a snapshot without a quorum");
+}

@@ -52,6 +52,7 @@ async fn a_restore_that_is_killed_is_refused_by_members_and_done_again() {
     let (_, after) = after.trim_start().split_once(' ').expect("more follows");
     let restore = format!("{before}{lone}{after}");
     let start = document::command(BACKUP, "coracle store");
+    let files = store::MemberFolder::new(&hosts.data('a')).store();
     let (mut killed, mut refused) = (0, 0);
     for turn in 0..KILLS {
         let mut child = hosts.shell('a', &restore).stderr(Stdio::null()).spawn().expect("it runs");
@@ -59,11 +60,11 @@ async fn a_restore_that_is_killed_is_refused_by_members_and_done_again() {
         let ended = child.try_wait().expect("a child can be asked").is_some();
         child.kill().expect("it is a child");
         child.wait().expect("it ends");
-        if ended || hosts.data('a').join("member.json").exists() {
+        if ended || files.join("member.json").exists() {
             break; // It finished before it was killed.
         }
         killed += 1;
-        if hosts.data('a').join("restoring").exists() {
+        if files.join("restoring").exists() {
             let output = hosts.run('a', &start);
             let error = String::from_utf8_lossy(&output.stderr).into_owned();
             assert_eq!(output.status.code(), Some(1), "{error}");
@@ -73,7 +74,7 @@ async fn a_restore_that_is_killed_is_refused_by_members_and_done_again() {
     }
     println!("{killed} restores were killed, {refused} of them in the directory");
     assert!(killed > 0);
-    if !hosts.data('a').join("member.json").exists() {
+    if !files.join("member.json").exists() {
         hosts.run_ok('a', &restore);
     }
     let _member = hosts.start_all(&['a'], &start);

@@ -8,8 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use certs::LiveClient as ClientTls;
 use http::Uri;
+use http_body_util::{BodyExt, Empty, Limited};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -20,6 +22,9 @@ use tonic::transport::{Channel, Endpoint};
 /// Timeout of connecting to one address, TLS handshake included. etcd's dial timeout of peers is
 /// 1 s and the election timeout.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Limit on the body of [`Connector::get`], which only probes.
+const MAX_BODY_BYTES: usize = 4096;
 
 /// The address in a peer URL.
 #[derive(Debug, PartialEq, Eq)]
@@ -94,11 +99,19 @@ pub struct Connector {
     preferred: Arc<AtomicUsize>,
     tls: Option<ClientTls>,
     stall_timeout: Option<Duration>,
+    /// The protocol that TLS offers.
+    protocol: &'static [u8],
 }
 
 impl Connector {
     pub fn new(urls: &[String], tls: Option<ClientTls>) -> Self {
-        Self { urls: urls.into(), preferred: Arc::default(), tls, stall_timeout: None }
+        Self {
+            urls: urls.into(),
+            preferred: Arc::default(),
+            tls,
+            stall_timeout: None,
+            protocol: b"h2",
+        }
     }
 
     /// Makes TCP close a connection when the other host acknowledges nothing for `timeout`.
@@ -115,6 +128,19 @@ impl Connector {
     /// the HTTP/2 client out of the caller's crate.
     pub fn into_channel(self, endpoint: &Endpoint) -> Channel {
         endpoint.connect_with_connector_lazy(self)
+    }
+
+    /// The body of the answer to an HTTP/1.1 request for `path`, whatever its status.
+    pub async fn get(self, path: &'static str) -> Result<Bytes, tower::BoxError> {
+        let connection = Self { protocol: b"http/1.1", ..self }.connect().await?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(connection).await?;
+        let request = http::Request::get(path).header(http::header::HOST, "peer");
+        let asking = async move {
+            let response = sender.send_request(request.body(Empty::<Bytes>::new())?).await?;
+            Ok(Limited::new(response.into_body(), MAX_BODY_BYTES).collect().await?.to_bytes())
+        };
+        // The connection ends with its sender.
+        tokio::join!(asking, connection).0
     }
 
     async fn connect(self) -> io::Result<TokioIo<Box<dyn Connection>>> {
@@ -161,7 +187,7 @@ impl Connector {
         };
         let name = ServerName::try_from(name).map_err(io::Error::other)?;
         let mut config = Arc::unwrap_or_clone(tls.current());
-        config.alpn_protocols = vec![b"h2".to_vec()];
+        config.alpn_protocols = vec![self.protocol.to_vec()];
         Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
     }
 }

@@ -23,7 +23,7 @@ use crate::disk::Disk;
 use crate::failure::Failure;
 use crate::lease::{self, Lessor};
 use crate::maintenance::{self, Proposals, Reserve};
-use crate::membership::{self, Plan};
+use crate::membership::{self, Directories, Plan};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
 use crate::peer::{Forwarder, Links, Network, Sockets};
@@ -32,7 +32,7 @@ use crate::raft::log::LogStore;
 use crate::raft::machine::{Start, StateMachine};
 use crate::raft::network::Cluster;
 use crate::raft::tuning;
-use crate::raft::types::TypeConfig;
+use crate::raft::types::{TypeConfig, term_of};
 use crate::repair;
 use crate::snapshot::SnapshotDir;
 use crate::start;
@@ -104,6 +104,11 @@ impl Embedded {
                 (disk.dir.identity, log, Some(disk), summary)
             }
         };
+        let served_before = log.last().filter(|_| summary.is_none()).map_or(0, |last| last.index);
+        let directories = match &disk {
+            Some(disk) => Directories::open(Arc::clone(&config.disk), disk.dir.directories())?,
+            None => Directories::in_memory(),
+        };
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
         let values = disk.as_ref().map_or_else(Values::default, |disk| {
@@ -122,11 +127,13 @@ impl Embedded {
                 let start = start::prepare(disk, &log, &published, config.write_behind, summary)?;
                 if config.cluster.force_new {
                     force_new(&log, start.as_ref(), identity, &config).await?;
+                } else {
+                    refuse_lost_log(disk, &log, start.as_ref())?;
                 }
                 StateMachine::on_disk(identity, Arc::clone(&published), home, start)
             }
         };
-        let links = Arc::new(Links::new(network, identity));
+        let links = Arc::new(Links::new(network, identity, directories));
         let raft = start_raft(&config, identity, log.clone(), machine, &links).await?;
         let later = found(&raft, &config, identity, plan).await?;
         let alone = elect_if_alone(&raft, identity).await?;
@@ -146,6 +153,8 @@ impl Embedded {
                 ticking: AtomicBool::new(false),
                 belonged: AtomicBool::new(false),
                 ready: watch::Sender::new(false),
+                admission: Arc::default(),
+                served_before: AtomicU64::new(served_before),
                 changes: Default::default(),
                 changing: AtomicUsize::new(0),
                 changed: AtomicU64::new(0),
@@ -164,6 +173,7 @@ impl Embedded {
         if let Some(copies) = copies {
             repair::start(&store, copies, &store.tasks, &store.stop);
         }
+        store.start_standing();
         store.start_leader_tracking();
         store.start_fast_failover();
         store.start_snapshots();
@@ -223,6 +233,22 @@ fn open_files(
         unchecked_starts: unchecked_starts.into(),
     };
     Ok((log, disk, summary))
+}
+
+/// Refuses one of several members whose log was removed while other files stayed. A member has a vote in its log
+/// before it has a leader's entry.
+fn refuse_lost_log(disk: &OnDisk, log: &LogStore, start: Option<&Start>) -> Result<(), OpenError> {
+    let has_run_with_peers = start.map_or_else(
+        || disk.dir.directories().exists(),
+        |start| {
+            start.applied.last_log_id.is_some_and(|last| term_of(&last) > 0)
+                && start.applied.last_membership.nodes().count() > 1
+        },
+    );
+    if has_run_with_peers && log.vote().is_none() {
+        return Err(OpenError::LostLog { dir: disk.dir.wal() });
+    }
+    Ok(())
 }
 
 async fn force_new(

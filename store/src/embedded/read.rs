@@ -78,6 +78,16 @@ impl Embedded {
         }
     }
 
+    /// Waits until this member has applied all that it may have served before a crash. Its log does not tell
+    /// whether its last entries were committed, so that takes a quorum.
+    pub(crate) async fn regain_served_state(&self) -> Result<(), Error> {
+        if self.published.applied_index() < self.served_before.load(Ordering::Relaxed) {
+            Box::pin(self.linearize()).await?;
+            self.served_before.store(0, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
     /// The index that the readers of member `caller` must have applied. Its vote was of `term` after
     /// they arrived; 0 is unknown. Fails if this member does not lead.
     pub(crate) async fn read_index_for(&self, caller: u64, term: u64) -> Result<u64, Error> {

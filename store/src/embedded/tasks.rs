@@ -150,10 +150,7 @@ impl Embedded {
                 () = tokio::time::sleep(REMOVED_STAY) => {}
             }
             if let Some(store) = store.upgrade() {
-                drop(store.fail_with(Failure::Removed));
-                store.raft.runtime_config().elect(false);
-                store.stop.cancel();
-                store.published.hub.close();
+                store.end_with(Failure::Removed);
             }
         });
     }
@@ -194,6 +191,9 @@ impl Embedded {
                 let Some(store) = store.upgrade() else { return };
                 let publishing = async {
                     store.catch_up().await;
+                    if !store.has_durable_history().await {
+                        return Err(crate::Error::NoLeader);
+                    }
                     store.publish().await
                 };
                 let outcome = tokio::select! {
@@ -228,6 +228,7 @@ impl Embedded {
         let known = async {
             loop {
                 let led = leadership.wait_for(|now| now.leader.is_some()).await.is_ok();
+                let _ = self.published.applied_term().wait_for(|term| *term > 0).await;
                 let membership = self.published.membership.load();
                 if !led || membership.membership().get_node(&me).is_some() {
                     return;

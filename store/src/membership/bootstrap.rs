@@ -6,25 +6,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::order::CollectOrdered;
+use futures::StreamExt;
+use futures::future::join_all;
 use rand::random;
 use store_proto::peer as pb;
-use store_proto::peer::question::Question;
+use store_state::failpoint;
 
 use crate::config::{Config, InitialMember, InitialState};
+use crate::failure::Failure;
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
-use crate::peer::wire::{self, expect_answer};
-use crate::peer::{CallerIdentity, Network};
+use crate::peer::Network;
 use crate::raft::types::MemberNode;
 
-use super::ids;
+use super::report::{Published, ask_each};
+use super::{ids, join};
 
-/// Timeout of asking one member for the member list.
-const ASK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Timeout of asking the other initial members whether this one was bootstrapped before. Most are
-/// not running yet.
-const REBOOTSTRAP_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout of a look at the other initial members. Most are not running yet.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The bootstrap plan of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,12 +44,15 @@ pub(crate) async fn plan(config: &Config, network: &dyn Network) -> Result<Plan,
     match cluster.state {
         InitialState::New => {
             let plan = found(config).map_err(refused)?;
-            refuse_rebootstrap(config, network, plan.identity).await?;
+            let (rebootstrap, etcd) = tokio::join!(
+                refuse_rebootstrap(config, network, plan.identity),
+                refuse_etcd(network, other_initial_members(config))
+            );
+            rebootstrap.and(etcd.map_err(refused))?;
             Ok(plan)
         }
         InitialState::Existing => {
-            let existing = ask_the_others(config, network).await?;
-            join(config, existing).map_err(refused)
+            Ok(Plan { identity: join::join(config, network).await?, initial_members: None })
         }
     }
 }
@@ -150,105 +152,55 @@ fn found(config: &Config) -> Result<Plan, String> {
     Ok(Plan { identity, initial_members: Some(initial_members) })
 }
 
-/// Refuses to bootstrap a member that was part of its cluster and has lost its data: under the same
-/// id it would have forgotten its votes and acknowledged entries. The running members know. As in
-/// etcd, such a member must be removed and added again.
+/// The peer URLs of each other member of `--initial-cluster`.
+pub(super) fn other_initial_members(config: &Config) -> Vec<Vec<String>> {
+    let others = config.cluster.initial.iter().filter(|member| member.name != config.name);
+    others.map(|other| other.peer_urls.clone()).collect()
+}
+
+/// The voters of the cluster that this member is about to found; none if it joins one.
+pub(super) fn founders(config: &Config, identity: Identity) -> Vec<pb::KnownMember> {
+    let nodes = bootstrap_members_again(config, identity).ok().flatten().into_iter().flatten();
+    nodes
+        .map(|(id, node)| pb::KnownMember { id, peer_urls: node.peer_urls, ..Default::default() })
+        .collect()
+}
+
+/// Refuses to bootstrap a member that a running one knows to have had a log. Those that do not answer now are
+/// asked again before this member votes ([`admission`](super::admission)).
 async fn refuse_rebootstrap(
     config: &Config,
     network: &dyn Network,
     identity: Identity,
 ) -> Result<(), OpenError> {
-    let others = config.cluster.initial.iter().filter(|member| member.name != config.name);
-    let asking = others
-        .flat_map(|other| &other.peer_urls)
-        .map(|url| ask(network, url, REBOOTSTRAP_CHECK_TIMEOUT));
-    for answer in futures::future::join_all(asking).await.into_iter().flatten() {
-        let same =
-            |member: &pb::KnownMember| member.id == identity.member_id && !member.name.is_empty();
-        if answer.cluster_id == identity.cluster_id && answer.members.iter().any(same) {
-            let id = identity.member_id;
-            let reason = format!("member {id:x} has already been bootstrapped");
-            return Err(OpenError::Cluster { reason });
-        }
+    let outcomes: Vec<_> =
+        ask_each(network, other_initial_members(config), CHECK_TIMEOUT).collect().await;
+    let has_run = outcomes.iter().flatten().any(|report| {
+        report.answer.cluster_id == identity.cluster_id
+            && report.has_seen_run(identity.member_id, Published::Name)
+    });
+    if has_run && !failpoint!(BlankMemberVotes) {
+        return Err(OpenError::Refused(Failure::Forgotten(identity.member_id)));
     }
     Ok(())
 }
 
-/// Asks the member at `url` for the member list.
-pub(super) async fn ask(
+/// Fails if one of `peers` is a member of etcd, whose protocol between members is not ours.
+pub(crate) async fn refuse_etcd(
     network: &dyn Network,
-    url: &str,
-    timeout: Duration,
-) -> Result<pb::MembersAnswer, tonic::Status> {
-    let caller = CallerIdentity { cluster_id: 0, from: 0, to: 0, membership: 0 };
-    let peer = network.peer(&[url.to_owned()]);
-    let asking = peer.ask(caller, wire::question(Question::Members(pb::Members {})));
-    match tokio::time::timeout(timeout, asking).await {
-        Ok(answer) => answer.and_then(|answer| expect_answer!(answer, Members)),
-        Err(_) => Err(tonic::Status::deadline_exceeded("the member does not answer")),
+    peers: Vec<Vec<String>>,
+) -> Result<(), String> {
+    let probes = peers.iter().map(|urls| async move {
+        let is_etcd = tokio::time::timeout(CHECK_TIMEOUT, network.peer(urls).is_etcd()).await;
+        (is_etcd == Ok(true)).then(|| urls.join(","))
+    });
+    match join_all(probes).await.into_iter().flatten().next() {
+        Some(urls) => Err(format!(
+            "the peer at {urls} is etcd, and no cluster has members of both programs. Stop all of etcd's members and \
+             start this program on their data directories, or move the data with a snapshot or `make-mirror`"
+        )),
+        None => Ok(()),
     }
-}
-
-/// Returns the member list of the first other member that answers.
-async fn ask_the_others(
-    config: &Config,
-    network: &dyn Network,
-) -> Result<pb::MembersAnswer, OpenError> {
-    let mut last = "no other member is named".to_owned();
-    for other in config.cluster.initial.iter().filter(|member| member.name != config.name) {
-        for url in &other.peer_urls {
-            match ask(network, url, ASK_TIMEOUT).await {
-                Ok(answer) if !answer.members.is_empty() => return Ok(answer),
-                Ok(_) => last = format!("{url} is in no cluster yet"),
-                Err(status) => last = format!("{url}: {}", status.message()),
-            }
-            tracing::warn!(reason = last, "cluster information not learnt");
-        }
-    }
-    let reason = format!("cannot fetch cluster info from peer urls: {last}");
-    Err(OpenError::Cluster { reason })
-}
-
-/// Takes the ids from a running cluster, if it matches the options.
-fn join(config: &Config, existing: pb::MembersAnswer) -> Result<Plan, String> {
-    let initial = &config.cluster.initial;
-    let described = |member: &pb::KnownMember| {
-        let urls: BTreeSet<&String> = member.peer_urls.iter().collect_set();
-        initial.iter().find(|named| named.peer_urls.iter().collect_set() == urls)
-    };
-    let wrong = |reason: String| {
-        Err(format!("error validating peerURLs {}: {reason}", shown_known(&existing.members)))
-    };
-    if existing.members.len() != initial.len() {
-        return wrong("member count is unequal".into());
-    }
-    let mut me = None;
-    for member in &existing.members {
-        match described(member) {
-            Some(named) if named.name == config.name => me = Some(member.id),
-            Some(_) => {}
-            None => {
-                return wrong(format!(
-                    "PeerURLs: no match found for existing member ({:x}, [{}])",
-                    member.id,
-                    member.peer_urls.join(" ")
-                ));
-            }
-        }
-    }
-    match me {
-        Some(member_id) => {
-            let identity = Identity { cluster_id: existing.cluster_id, member_id };
-            Ok(Plan { identity, initial_members: None })
-        }
-        None => wrong(format!("member {:?} was not added to the cluster", config.name)),
-    }
-}
-
-fn shown_known(members: &[pb::KnownMember]) -> String {
-    let members =
-        members.iter().map(|member| format!("({:x}, [{}])", member.id, member.peer_urls.join(" ")));
-    members.collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -293,23 +245,5 @@ mod tests {
         let mut twice = config("a", "http://a:1", InitialState::New);
         twice.cluster.initial.push(member("c", "http://b:1"));
         assert!(refused(twice).ends_with("has duplicate url"));
-    }
-
-    #[test]
-    fn a_joining_member_gets_its_id_from_the_cluster() {
-        let known = |id, url: &str| pb::KnownMember {
-            id,
-            peer_urls: vec![url.into()],
-            ..Default::default()
-        };
-        let existing = |members| pb::MembersAnswer { cluster_id: 9, members, storage_version: 0 };
-        let b = config("b", "http://b:1", InitialState::Existing);
-        let plan = join(&b, existing(vec![known(1, "http://a:1"), known(2, "http://b:1")]));
-        let identity = Identity { cluster_id: 9, member_id: 2 };
-        assert_eq!(plan, Ok(Plan { identity, initial_members: None }));
-        let count = join(&b, existing(vec![known(1, "http://a:1")]));
-        assert!(count.is_err_and(|text| text.ends_with("member count is unequal")));
-        let other = join(&b, existing(vec![known(1, "http://a:1"), known(2, "http://x:1")]));
-        assert!(other.is_err_and(|text| text.contains("no match found for existing member (2,")));
     }
 }

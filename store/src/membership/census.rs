@@ -9,7 +9,7 @@ use base::task::BoxFuture;
 use futures::future::join_all;
 use tokio::net::TcpStream;
 
-use super::bootstrap::ask;
+use super::report::ask;
 use crate::Member;
 use crate::config::ClientTls;
 use crate::peer::Sockets;
@@ -76,12 +76,12 @@ impl Census {
 /// The member list at `url`; `None` if nothing listens there. A member that is paused, or that refuses
 /// an expired certificate, has an empty list: it is not lost.
 async fn visit(network: &Sockets, url: &str) -> Option<Vec<Member>> {
-    let Ok(answer) = ask(network, url, TIMEOUT).await else {
+    let Ok(report) = ask(network, &[url.to_owned()], TIMEOUT).await else {
         let (_, address) = url.split_once("://")?;
         let connected = tokio::time::timeout(TIMEOUT, TcpStream::connect(address)).await;
         return matches!(connected, Ok(Ok(_))).then(Vec::new);
     };
-    let members = answer.members.into_iter().map(|member| Member {
+    let members = report.answer.members.into_iter().map(|member| Member {
         id: member.id,
         name: member.name,
         peer_urls: member.peer_urls,

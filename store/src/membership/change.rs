@@ -76,7 +76,12 @@ impl Embedded {
             let question = Question::Members(pb::Members {});
             let answer = self.links.ask(id, question, HEALTH_CHECK_TIMEOUT).await.ok()?;
             match answer.answer? {
-                Answer::Members(members) if members.cluster_id == identity.cluster_id => Some(id),
+                Answer::Members(members) if members.cluster_id == identity.cluster_id => {
+                    // A blank directory may listen at its address.
+                    let takes_part =
+                        |standing: pb::Standing| standing.member_id == id && standing.is_admitted;
+                    members.standing.is_none_or(takes_part).then_some(id)
+                }
                 _ => None,
             }
         });
@@ -117,6 +122,7 @@ impl Embedded {
                 Change::Add(_) | Change::Remove(_) if strict => {
                     self.answering(known.membership.membership()).await
                 }
+                Change::Replace(_) => self.answering(known.membership.membership()).await,
                 _ => BTreeSet::new(),
             };
             let limits = Limits { strict, max_learners: self.config.cluster.max_learners };
@@ -224,6 +230,22 @@ fn decide(
             } else {
                 return Err(Refusal::NotFound);
             }
+        }
+        Change::Replace(pb::ReplaceMember { lost, id }) => {
+            // An earlier attempt has replaced it.
+            let Some(former) = node(lost) else { return Ok(None) };
+            rules::may_replace(view, *lost, *id)?;
+            let node = MemberNode {
+                peer_urls: former.peer_urls,
+                joining: !view.is_learner(*lost),
+                ..MemberNode::default()
+            };
+            let removal = if is_voter(view.membership, *lost) {
+                Members::RemoveVoters([*lost].into())
+            } else {
+                Members::RemoveNodes([*lost].into())
+            };
+            Members::Batch(vec![removal, Members::AddNodes([(*id, node)].into())])
         }
         Change::Update(pb::UpdateMember { id, peer_urls }) => {
             rules::may_update(view, *id, peer_urls)?;

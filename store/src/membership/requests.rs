@@ -19,7 +19,7 @@ use crate::{Embedded, Leadership, Member};
 /// Pause before the next attempt after a supposed leader refused.
 const NOT_LEADER_PAUSE: Duration = Duration::from_millis(50);
 
-fn members_of(membership: &Membership) -> Vec<Member> {
+pub(super) fn members_of(membership: &Membership) -> Vec<Member> {
     let member = |(id, node): (&u64, &MemberNode)| Member {
         id: *id,
         name: node.name.clone(),

@@ -132,6 +132,22 @@ pub(super) fn may_remove(view: &View<'_>, id: u64) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// Checks the replacement of the member `lost` by the new `id`. It must not answer, and the others must be a
+/// quorum without it.
+pub(super) fn may_replace(view: &View<'_>, lost: u64, id: u64) -> Result<(), Refusal> {
+    if view.is_connected(lost) {
+        return Err(Refusal::PeerUrlExists);
+    }
+    if id == 0 || view.node(id).is_some() {
+        return Err(Refusal::IdExists);
+    }
+    let voters: Vec<u64> = view.membership.voter_ids().collect();
+    if voters.iter().filter(|voter| view.is_connected(**voter)).count() < quorum(voters.len()) {
+        return Err(Refusal::Unhealthy);
+    }
+    Ok(())
+}
+
 /// Checks a change of a member's peer URLs.
 pub(super) fn may_update(view: &View<'_>, id: u64, urls: &[String]) -> Result<(), Refusal> {
     if view.node(id).is_none() {

@@ -32,6 +32,7 @@ async fn callers_of_other_clusters_are_refused() {
         from: identity.member_id,
         to: identity.member_id,
         membership: membership.index,
+        ..CallerIdentity::ANONYMOUS
     };
     let good = || Some(client_tls(false));
     ask(&cluster, good(), caller).await.expect("a member is answered");

@@ -6,7 +6,7 @@ use crate::testing::put;
 use crate::types::*;
 use crate::{Embedded, Store};
 
-pub(super) async fn get(store: &Embedded, key: &str) -> Option<String> {
+pub(crate) async fn get(store: &Embedded, key: &str) -> Option<String> {
     let range = KeyRange::single(key.to_owned());
     let request = RangeRequest { range, ..RangeRequest::default() };
     let response = store.range(request).await.expect("the range is read");

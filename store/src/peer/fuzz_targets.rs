@@ -96,7 +96,7 @@ fn answer(message: &[u8]) {
 /// The fields of a caller, a line each.
 fn caller(text: &[u8]) {
     let mut metadata = MetadataMap::new();
-    let names = ["cluster", "from", "to", "membership"];
+    let names = ["cluster", "from", "to", "membership", "directory", "to-directory"];
     for (name, value) in names.into_iter().zip(text.split(|byte| *byte == b'\n')) {
         if let Ok(value) = AsciiMetadataValue::try_from(value) {
             metadata.insert(name, value);

@@ -167,6 +167,12 @@ impl Peer for Remote {
         }
     }
 
+    async fn is_etcd(&self) -> bool {
+        // etcd's members probe each other here.
+        let body = self.connector.clone().get("/raft/probing").await;
+        body.is_ok_and(|body| body.starts_with(br#"{"OK":"#))
+    }
+
     async fn refuses(&self) -> bool {
         for url in &*self.urls {
             let refusing = tokio::time::timeout(CONNECT_TIMEOUT, refuses(url));

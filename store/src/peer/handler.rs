@@ -17,9 +17,9 @@ use super::forward::Outcome;
 use super::identity::{CallerIdentity, LocalIdentity, put_voters, says_removed};
 use super::network::Responses;
 use super::{appends, pieces, wire};
+use crate::Embedded;
 use crate::Error;
 use crate::raft::types::TypeConfig;
-use crate::{Embedded, Store};
 
 /// Answers calls while the member runs. Holds only a weak reference to it.
 #[derive(Clone)]
@@ -51,6 +51,8 @@ impl PeerHandler {
             member_id: identity.member_id,
             membership: membership.log_id().as_ref().map_or(0, |log_id| log_id.index),
             knows_caller: membership.membership().get_node(&caller.from).is_some(),
+            directory: store.links.directories.own(),
+            callers_directory: store.links.directories.of_peer(caller.from),
         };
         if let Err(mut status) = caller.check(&local) {
             if says_removed(&status) {
@@ -78,6 +80,7 @@ impl PeerHandler {
         requests: BoxStream<'static, Result<pb::AppendRequest, Status>>,
     ) -> Result<Responses, Status> {
         let store = self.authorize(&caller)?;
+        store.check_admitted()?;
         let (received, sent) =
             (store.links.traffic.with(caller.from), store.links.traffic.with(caller.from));
         // Ends when the stream breaks, and when the member stops.
@@ -105,6 +108,7 @@ impl PeerHandler {
         pieces: BoxStream<'static, Result<pb::SnapshotPiece, Status>>,
     ) -> Result<pb::SnapshotAnswer, Status> {
         let store = self.authorize(&caller)?;
+        store.check_admitted()?;
         let values = store.published.values.clone();
         let under_way = Arc::clone(&store.published.space.installations);
         let received = pieces::receive(pieces, store.snapshot_dir(), values).await?;
@@ -145,21 +149,24 @@ impl PeerHandler {
             .ok_or_else(|| Status::unimplemented("this version does not support this request"))?;
         if let Question::Members(pb::Members {}) = question {
             // Joining members ask this before they know the cluster id.
-            return members(&*self.store()?).await;
+            return Ok(wire::answer(Answer::Members(self.store()?.report())));
         }
         let store = self.authorize(&caller)?;
         let traffic = store.links.traffic.with(caller.from);
         traffic.received_bytes.fetch_add(question_bytes, Ordering::Relaxed);
         let answer = match question {
             Question::Vote(ballot) => {
+                store.check_ballot(&ballot)?;
                 let response = store.raft.vote(wire::take_ballot(ballot, store.log.vote())?).await;
                 Answer::Vote(wire::put_ballot_answer(&response.map_err(stopped)?))
             }
             Question::PreVote(ballot) => {
+                store.check_ballot(&ballot)?;
                 let response = store.raft.pre_vote(wire::take_ballot(ballot, None)?).await;
                 Answer::Vote(wire::put_ballot_answer(&response.map_err(stopped)?))
             }
             Question::HandOver(handover) => {
+                store.check_admitted()?;
                 let request = wire::take_handover(handover)?;
                 let response = store.raft.handle_transfer_leader(request).await;
                 Answer::HandOver(wire::put_handover_answer(&response.map_err(stopped)?))
@@ -207,24 +214,6 @@ impl PeerHandler {
         traffic.sent(&answer);
         Ok(answer)
     }
-}
-
-async fn members(store: &Embedded) -> Result<pb::Answer, Status> {
-    let members = store.members().await?;
-    Ok(wire::answer(Answer::Members(pb::MembersAnswer {
-        cluster_id: store.published.identity.cluster_id,
-        storage_version: super::versions::STORAGE,
-        members: members
-            .into_iter()
-            .map(|member| pb::KnownMember {
-                id: member.id,
-                name: member.name,
-                peer_urls: member.peer_urls,
-                client_urls: member.client_urls,
-                is_learner: member.is_learner,
-            })
-            .collect(),
-    })))
 }
 
 /// Proposes forwarded commands, if this member leads in the sender's term. Answers when all of them

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use store_state::failpoint;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -10,6 +11,8 @@ const CLUSTER: &str = "cluster";
 const FROM: &str = "from";
 const TO: &str = "to";
 const MEMBERSHIP: &str = "membership";
+const DIRECTORY: &str = "directory";
+const TO_DIRECTORY: &str = "to-directory";
 /// In a refusal as removed: the voters of the membership that lacks the caller.
 const VOTERS: &str = "voters";
 
@@ -27,6 +30,10 @@ pub struct CallerIdentity {
     /// Log index of the caller's effective membership, if that contains the caller; otherwise the
     /// greatest number.
     pub membership: u64,
+    /// The id of the caller's data directory. Release 0.2.0 names none.
+    pub directory: Option<u64>,
+    /// The directory that the caller has met behind `to`.
+    pub to_directory: Option<u64>,
 }
 
 /// The identity of the called member.
@@ -37,17 +44,28 @@ pub(crate) struct LocalIdentity {
     /// Log index of the effective membership here.
     pub membership: u64,
     pub knows_caller: bool,
+    /// The id of this member's data directory, unless that is unknown.
+    pub directory: Option<u64>,
+    /// The directory that this member has met behind the caller's id.
+    pub callers_directory: Option<u64>,
 }
 
 impl CallerIdentity {
+    /// A caller that is in no cluster, and may only ask for the members.
+    pub const ANONYMOUS: Self =
+        Self { cluster_id: 0, from: 0, to: 0, membership: 0, directory: None, to_directory: None };
+
     pub fn put(&self, metadata: &mut MetadataMap) {
         let fields = [
-            (CLUSTER, self.cluster_id),
-            (FROM, self.from),
-            (TO, self.to),
-            (MEMBERSHIP, self.membership),
+            (CLUSTER, Some(self.cluster_id)),
+            (FROM, Some(self.from)),
+            (TO, Some(self.to)),
+            (MEMBERSHIP, Some(self.membership)),
+            (DIRECTORY, self.directory),
+            (TO_DIRECTORY, self.to_directory),
         ];
         for (name, number) in fields {
+            let Some(number) = number else { continue };
             let text = format!("{number:016x}");
             let value = MetadataValue::try_from(text).expect("hexadecimal digits are ASCII");
             metadata.insert(name, value);
@@ -61,11 +79,14 @@ impl CallerIdentity {
                 Status::invalid_argument(format!("the request lacks the caller's {name:?}"))
             })
         };
+        let optional = |name| metadata.contains_key(name).then(|| field(name)).transpose();
         Ok(Self {
             cluster_id: field(CLUSTER)?,
             from: field(FROM)?,
             to: field(TO)?,
             membership: field(MEMBERSHIP)?,
+            directory: optional(DIRECTORY)?,
+            to_directory: optional(TO_DIRECTORY)?,
         })
     }
 
@@ -77,7 +98,8 @@ impl CallerIdentity {
     pub(crate) fn check(&self, local: &LocalIdentity) -> Result<(), Status> {
         if self.cluster_id != local.cluster_id {
             return Err(Status::failed_precondition(format!(
-                "cluster ID mismatch: the caller belongs to cluster {:x}, this member to {:x}",
+                "cluster ID mismatch: the caller belongs to cluster {:x}, this member to {:x}. \
+                 Members that are restored from different snapshots form different clusters",
                 self.cluster_id, local.cluster_id
             )));
         }
@@ -85,6 +107,18 @@ impl CallerIdentity {
             return Err(Status::failed_precondition(format!(
                 "member ID mismatch: the caller looks for member {:x}, this is member {:x}",
                 self.to, local.member_id
+            )));
+        }
+        let differ =
+            |one: Option<u64>, other| one.zip(other).is_some_and(|(one, other)| one != other);
+        let is_mismatch = differ(self.to_directory, local.directory)
+            || differ(self.directory, local.callers_directory);
+        let bugs = [failpoint!(OldDirectoryAccepted), failpoint!(BlankMemberVotes)];
+        if is_mismatch && !bugs.contains(&true) {
+            return Err(Status::failed_precondition(format!(
+                "data directory mismatch: members {:x} and {:x} have different histories, because the data \
+                 directory of one was wiped or restored since they last met",
+                self.from, local.member_id
             )));
         }
         if !local.knows_caller && self.membership < local.membership {
@@ -123,9 +157,22 @@ pub(super) fn is_outvoted(voters: &[u64], refusers: &BTreeSet<u64>) -> bool {
 mod tests {
     use super::*;
 
-    const CALLER: CallerIdentity = CallerIdentity { cluster_id: 1, from: 2, to: 3, membership: 10 };
-    const LOCAL: LocalIdentity =
-        LocalIdentity { cluster_id: 1, member_id: 3, membership: 12, knows_caller: true };
+    const CALLER: CallerIdentity = CallerIdentity {
+        cluster_id: 1,
+        from: 2,
+        to: 3,
+        membership: 10,
+        directory: Some(20),
+        to_directory: Some(30),
+    };
+    const LOCAL: LocalIdentity = LocalIdentity {
+        cluster_id: 1,
+        member_id: 3,
+        membership: 12,
+        knows_caller: true,
+        directory: Some(30),
+        callers_directory: Some(20),
+    };
 
     #[test]
     fn an_identity_survives_the_wire() {
@@ -167,6 +214,19 @@ mod tests {
             (CallerIdentity { to: 0, ..CALLER }, LOCAL, None),
             (CallerIdentity { cluster_id: 9, ..CALLER }, LOCAL, Some("cluster ID mismatch")),
             (CallerIdentity { to: 4, ..CALLER }, LOCAL, Some("member ID mismatch")),
+            // Release 0.2.0, and members that have not met.
+            (CallerIdentity { directory: None, to_directory: None, ..CALLER }, LOCAL, None),
+            (CALLER, LocalIdentity { callers_directory: None, ..LOCAL }, None),
+            (
+                CallerIdentity { directory: Some(0), ..CALLER },
+                LOCAL,
+                Some("data directory mismatch"),
+            ),
+            (
+                CALLER,
+                LocalIdentity { directory: Some(0), ..LOCAL },
+                Some("data directory mismatch"),
+            ),
             // Removed at 12, which the caller has not seen.
             (CALLER, LocalIdentity { knows_caller: false, ..LOCAL }, Some(REMOVED)),
             // Added at 13, which is not applied here yet.

@@ -16,6 +16,7 @@ use super::identity::{CallerIdentity, is_outvoted, says_removed, take_voters};
 use super::network::{Network, Peer};
 use super::traffic::{Counted, TrafficByMember};
 use super::wire;
+use crate::membership::Directories;
 use crate::mvcc::Identity;
 use crate::raft::types::{MemberNode, StoredMembership};
 
@@ -24,6 +25,7 @@ use crate::raft::types::{MemberNode, StoredMembership};
 pub(crate) struct Links {
     network: Arc<dyn Network>,
     identity: Identity,
+    pub directories: Directories,
     state: Mutex<Known>,
     contacts: Contacts,
     started: Instant,
@@ -66,10 +68,11 @@ pub(crate) struct Link {
 }
 
 impl Links {
-    pub fn new(network: Arc<dyn Network>, identity: Identity) -> Self {
+    pub fn new(network: Arc<dyn Network>, identity: Identity, directories: Directories) -> Self {
         Self {
             network,
             identity,
+            directories,
             state: Mutex::default(),
             contacts: Contacts::default(),
             started: Instant::now(),
@@ -123,6 +126,8 @@ impl Links {
             from: self.identity.member_id,
             to: id,
             membership: own_membership_index(&known.membership, self.identity.member_id),
+            directory: self.directories.own(),
+            to_directory: self.directories.of_peer(id),
         };
         let node = known.membership.membership().get_node(&id);
         let urls = node.map_or(urls, |node| &node.peer_urls).to_vec();
@@ -188,6 +193,10 @@ impl Links {
         self.removed.send_replace(true);
     }
 
+    pub fn network(&self) -> &dyn Network {
+        &*self.network
+    }
+
     pub fn identity(&self) -> Identity {
         self.identity
     }
@@ -206,7 +215,11 @@ mod tests {
     #[test]
     fn refusals_of_an_earlier_release_count_one_by_one() {
         let network = crate::peer::Sockets { tls: None, keep_alive: Duration::from_secs(1) };
-        let links = Links::new(Arc::new(network), Identity { cluster_id: 9, member_id: 1 });
+        let links = Links::new(
+            Arc::new(network),
+            Identity { cluster_id: 9, member_id: 1 },
+            Directories::in_memory(),
+        );
         let nodes =
             std::collections::BTreeMap::from([1, 2, 3].map(|id| (id, MemberNode::default())));
         let membership = Membership::new(vec![[1, 2, 3].into()], nodes).expect("voters have nodes");

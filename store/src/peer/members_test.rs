@@ -332,7 +332,7 @@ async fn a_member_that_lost_its_data_cannot_bootstrap_again() {
     let lost = cluster.follower().await;
     cluster.kill(lost).await;
     let refused = cluster.open(lost).await;
-    let Err(OpenError::Cluster { reason }) = refused else { panic!("{refused:?}") };
+    let reason = refused.expect_err("it is refused").to_string();
     assert!(reason.ends_with("has already been bootstrapped"), "{reason}");
     cluster.stop_all().await;
 }

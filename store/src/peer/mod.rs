@@ -18,7 +18,7 @@ mod callers_test;
 #[cfg(test)]
 mod chaos_test;
 #[cfg(test)]
-mod cluster_test;
+pub(crate) mod cluster_test;
 mod confirm;
 #[cfg(test)]
 mod conformance_test;
@@ -64,3 +64,4 @@ pub use network::{Network, Responses};
 pub(crate) use pieces::send as send_snapshot;
 pub(crate) use service::router;
 pub(crate) use traffic::Traffic;
+pub(crate) use versions::STORAGE as STORAGE_VERSION;

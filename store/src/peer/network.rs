@@ -51,6 +51,11 @@ pub trait Peer: Send + Sync + 'static {
     /// Makes later transfers use a new connection, because the present one may be dead.
     fn replace_bulk(&self) {}
 
+    /// True if etcd answers at these URLs. `false` if this is unknown.
+    async fn is_etcd(&self) -> bool {
+        false
+    }
+
     /// True if the member's host is reachable and refuses connections. `false` if this is unknown.
     async fn refuses(&self) -> bool {
         false

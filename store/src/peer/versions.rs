@@ -12,7 +12,7 @@ use tonic::metadata::MetadataMap;
 type Supported = [(&'static str, RangeInclusive<u32>); 2];
 
 /// The latest format of log entries and snapshots. Version 2 has added cleanups.
-pub(super) const STORAGE: u32 = 2;
+pub(crate) const STORAGE: u32 = 2;
 
 /// The messages of `peer.proto`; the formats of log entries and snapshots.
 const SUPPORTED: Supported = [("protocol-version", 1..=1), ("storage-version", 1..=STORAGE)];

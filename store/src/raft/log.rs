@@ -161,6 +161,19 @@ impl LogStore {
         }
     }
 
+    pub fn last(&self) -> Option<LogId> {
+        self.lock().last()
+    }
+
+    /// Returns once all that was appended before is durable.
+    pub async fn sync(&self) -> io::Result<()> {
+        let committed = self.lock().committed;
+        match committed {
+            Some(committed) => self.write(Record::Committed(committed)).await,
+            None => Ok(()),
+        }
+    }
+
     pub fn vote(&self) -> Option<Vote> {
         self.lock().vote
     }

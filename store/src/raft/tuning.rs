@@ -76,6 +76,9 @@ pub fn config(cluster_name: &str, cluster: &Cluster) -> Config {
         // A leader sends entries before they are on its own disk, and the others may commit them
         // without it. If it restarted as the leader of the same term, it would overwrite them.
         enable_leader_restore: Some(failpoint!(LeaderRestored)),
+        // A member whose directory was put back from an old copy gets the missing entries again. Otherwise it
+        // would stay behind for as long as its leader does.
+        allow_log_reversion: Some(true),
         enable_tick: false,
         enable_heartbeat: false,
         enable_elect: false,

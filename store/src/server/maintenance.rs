@@ -97,7 +97,7 @@ impl Maintenance for MaintenanceService {
         let (caller, _) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let header = self.0.header().await?;
-        let snapshot = self.0.store.snapshot_as(format).await?;
+        let snapshot = self.0.store.best_snapshot(format).await?;
         Ok(Response::new(Box::pin(super::snapshot::blobs(snapshot, header))))
     }
 

@@ -55,11 +55,13 @@ pub use restoring::is_unfinished;
 pub use stream::SnapshotReader;
 
 pub(crate) use decode::{Loaded, check, load, peek, salvage};
+pub(crate) use etcd::EtcdMember;
 pub(crate) use files::{RECEIVED, SnapshotDir};
 pub(crate) use format::Meta;
 pub(crate) use image::Image;
 pub(crate) use output::{Appender, write_state};
 pub(crate) use pace::resting;
+pub(crate) use restore::{make_private, take_over};
 pub(crate) use stream::start as stream;
 
 #[cfg(test)]
@@ -73,4 +75,4 @@ mod restore_test;
 #[cfg(test)]
 mod restoring_test;
 #[cfg(test)]
-mod snapshot_test;
+pub(crate) mod snapshot_test;

@@ -10,18 +10,21 @@ use base::order::CollectOrdered;
 
 use super::any::load_any;
 use super::bootstrap::{self, BootstrapError};
+use super::decode::Loaded;
 use super::encode;
 use super::error::SnapshotError;
+use super::etcd::EtcdMember;
 use super::files::SnapshotDir;
+use super::format::Meta;
 use super::progress::{OnProgress, writing};
 use super::restoring::{self, Restoring};
 use crate::alarm::Alarms;
 use crate::config::InitialMember;
 use crate::disk::sync_above;
 use crate::membership::{cluster_id, member_id};
-use crate::mvcc::{Identity, Side, State};
+use crate::mvcc::{Identity, State};
 use crate::open_error::OpenError;
-use crate::raft::types::{MemberNode, Membership, StoredMembership, log_id};
+use crate::raft::types::{MemberNode, Membership, SnapshotMeta, StoredMembership, log_id};
 use crate::values::Values;
 
 /// Options of a restore, as etcdutl's flags of the same names.
@@ -108,8 +111,8 @@ impl From<SnapshotError> for RestoreError {
 /// whole and the directory empty, and nothing is left if writing fails. A restore that is cut off
 /// leaves nothing that a member would start with; the next one into the same directory starts over.
 ///
-/// Members of one cluster restored apart are alike: ids follow from URLs and token, and each log
-/// begins with the same membership.
+/// Members of one cluster restored apart are alike: ids follow from URLs, token and the snapshot's
+/// content, and each log begins with the same membership.
 pub fn restore(
     path: impl AsRef<Path>,
     data_dir: impl AsRef<Path>,
@@ -117,7 +120,7 @@ pub fn restore(
     on_progress: OnProgress<'_>,
 ) -> Result<Restored, RestoreError> {
     let data_dir = data_dir.as_ref();
-    let (identity, membership) = initial_members(&options)?;
+    let (mut identity, membership) = initial_members(&options)?;
     restoring::inspect(data_dir)?;
     // It may be the root of a disk, or left by an interrupted restore.
     let present_wal = options.wal_dir.as_ref().filter(|dir| dir.exists());
@@ -132,28 +135,12 @@ pub fn restore(
     let mut loaded = load_any(path.as_ref(), !options.skip_hash_check, &values, on_progress)?;
     bump(&mut loaded.state, options.bump_revision)?;
     forget_alarms(&mut loaded.state);
-    // The new cluster's log begins as one that was just created: with this membership.
-    let first = log_id(0, 0);
-    let (meta, state) = (&mut loaded.meta, &loaded.state);
-    meta.cluster_id = identity.cluster_id;
-    meta.member_id = identity.member_id;
-    meta.last_log = Some((0, 0));
-    meta.membership = StoredMembership::new(Some(first), membership);
-    meta.revision = state.revision;
-    meta.compacted = state.compacted;
-    meta.side = Side::clone(&state.side);
-    meta.version = crate::ETCD_VERSION.to_owned();
+    identity.cluster_id = restored_cluster_id(identity.cluster_id, &loaded.state);
+    begin_log(&mut loaded, identity, membership, 0);
     let wal_dir = options.wal_dir.as_deref();
     let outcome = Restoring::begin(data_dir).and_then(|restoring| {
         make_wal_dir(wal_dir)?;
-        // Otherwise a power loss could remove the directory with all its content.
-        sync_above(data_dir).map_err(io_error("sync the directories above", data_dir))?;
-        let snapshots = restoring.snapshots();
-        let home = SnapshotDir::new(snapshots.clone());
-        let mut on_written = writing(encode::size(&loaded.meta, &loaded.state), on_progress);
-        let written = home.write(&loaded.meta, &loaded.state, &mut on_written);
-        written.map_err(io_error("write a snapshot into", &snapshots))?;
-        restoring.finish(identity)
+        write(restoring, data_dir, &loaded, on_progress)
     });
     if outcome.is_err() && present_wal.is_none() {
         // It was created here and is empty.
@@ -166,6 +153,59 @@ pub fn restore(
         revision: loaded.meta.revision,
         keys: loaded.meta.keys,
     })
+}
+
+/// Makes the empty `data_dir` that of the member whose `database` etcd has left. Blocks.
+///
+/// A member that has run keeps its ids and its index, by which the members find the one with the last write.
+/// One that etcd's tool has just restored becomes what [`restore`] makes of the same snapshot.
+pub(crate) fn take_over(
+    database: &Path,
+    etcd: &EtcdMember,
+    data_dir: &Path,
+) -> Result<(), RestoreError> {
+    let mut loaded = load_any(database, false, &Values::temporary(data_dir), &|_| {})?;
+    let mut identity = etcd.identity;
+    if etcd.applied_index.is_none() {
+        forget_alarms(&mut loaded.state);
+        identity.cluster_id = restored_cluster_id(identity.cluster_id, &loaded.state);
+    }
+    begin_log(&mut loaded, identity, etcd.membership(), etcd.applied_index.unwrap_or(0));
+    write(Restoring::begin(data_dir)?, data_dir, &loaded, &|_| {})
+}
+
+/// Makes `loaded` the state of a new log, whose first entry is `membership` at `index`. Its term is 0, as in a
+/// cluster that was just created.
+fn begin_log(loaded: &mut Loaded, identity: Identity, membership: Membership, index: u64) {
+    let first = Some(log_id(0, index));
+    let applied = SnapshotMeta {
+        last_log_id: first,
+        last_membership: StoredMembership::new(first, membership),
+    };
+    loaded.meta = Meta::new(identity, &applied, &loaded.state);
+}
+
+fn write(
+    restoring: Restoring,
+    data_dir: &Path,
+    loaded: &Loaded,
+    on_progress: OnProgress<'_>,
+) -> Result<(), RestoreError> {
+    // Otherwise a power loss could remove the directory with all its content.
+    sync_above(data_dir).map_err(io_error("sync the directories above", data_dir))?;
+    let snapshots = restoring.snapshots();
+    let home = SnapshotDir::new(snapshots.clone());
+    let mut on_written = writing(encode::size(&loaded.meta, &loaded.state), on_progress);
+    let written = home.write(&loaded.meta, &loaded.state, &mut on_written);
+    written.map_err(io_error("write a snapshot into", &snapshots))?;
+    restoring.finish(loaded.meta.identity())
+}
+
+/// Mixes the restored state into etcd's cluster id, so that members with other data are refused by every release.
+fn restored_cluster_id(of_members: u64, state: &State) -> u64 {
+    let users = serde_json::to_vec(&state.side.auth).expect("users and roles are plain data");
+    let content = u64::from(state.hash_everything()) << 32 | u64::from(crc32c::crc32c(&users));
+    cluster_id(&[of_members, state.revision.unsigned_abs(), content]).max(1)
 }
 
 /// The identity of the member and the membership of its new cluster. All its members compute the
@@ -236,7 +276,7 @@ fn make_wal_dir(dir: Option<&Path>) -> Result<(), RestoreError> {
 }
 
 /// The data may contain secrets.
-pub(super) fn make_private(dir: &Path) -> io::Result<()> {
+pub(crate) fn make_private(dir: &Path) -> io::Result<()> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)
 }
 

@@ -12,7 +12,7 @@ pub(super) async fn open(data_dir: Option<PathBuf>) -> Arc<Embedded> {
     Embedded::open(config).await.expect("the store opens")
 }
 
-pub(super) async fn put(store: &Embedded, key: &str, value: &str) {
+pub(crate) async fn put(store: &Embedded, key: &str, value: &str) {
     store.put(testing::put(key, value)).await.expect("a put is accepted");
 }
 
@@ -58,7 +58,7 @@ async fn world(store: &Embedded) -> World {
     World { revision, ranges, changes, leased }
 }
 
-pub(super) async fn save_as(store: &Embedded, path: &Path, format: SnapshotFormat) {
+pub(crate) async fn save_as(store: &Embedded, path: &Path, format: SnapshotFormat) {
     let mut reader = store.snapshot_as(format).await.expect("a snapshot is taken");
     let mut file = Vec::new();
     while let Some(piece) = reader.next().await {

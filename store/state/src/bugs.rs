@@ -57,10 +57,14 @@ pub enum Bug {
     OlderSnapshotWins,
     /// An append has a fixed time from when it is queued, and probes carry all their entries.
     SlowLinkTimesOut,
+    /// A member that has lost its disk takes its former id, and votes.
+    BlankMemberVotes,
+    /// Members do not compare their data directories, so one of another history is let in.
+    OldDirectoryAccepted,
 }
 
 impl Bug {
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 28] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
         Self::CacheBelieved,
@@ -87,6 +91,8 @@ impl Bug {
         Self::FailedWriteBackServed,
         Self::OlderSnapshotWins,
         Self::SlowLinkTimesOut,
+        Self::BlankMemberVotes,
+        Self::OldDirectoryAccepted,
     ];
 }
 

@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use store_flags::settings::{ProgramName, Settings};
 
 /// File that identifies a directory as that of a member.
-pub const IDENTITY: &str = "member.json";
+const IDENTITY: &str = "member.json";
 
 /// Directory of a cluster's store, in the data directory of `coracle up`.
 const STORE: &str = "store";
@@ -40,20 +40,17 @@ fn default_data_dir(cluster: &Path) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// Refuses directories of etcd and of `coracle up`. `guarded` is true if only clients and peers with
+/// The data directory of the cluster whose store is in `path`.
+pub fn cluster_of(path: &Path) -> Option<&Path> {
+    path.parent().filter(|parent| path.ends_with(STORE) && local::data_dir::exists(parent))
+}
+
+/// Refuses directories of `coracle up`. `guarded` is true if only clients and peers with
 /// certificates can connect, as with `coracle up` itself.
 fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
     let shown = path.display();
-    if path.join("member").join("snap").join("db").exists() {
-        bail!(
-            "{shown} is the data directory of an etcd; take a snapshot there with `etcdctl snapshot \
-             save`, and restore it into an empty directory with `coracle ctl snapshot restore`"
-        );
-    }
     if path.join(IDENTITY).exists() {
-        let cluster =
-            path.parent().filter(|parent| path.ends_with(STORE) && local::data_dir::exists(parent));
-        if let Some(cluster) = cluster.filter(|_| !guarded) {
+        if let Some(cluster) = cluster_of(path).filter(|_| !guarded) {
             let (cluster, pki) = (cluster.display(), cluster.join("pki/etcd"));
             let pki = pki.display();
             bail!(
@@ -113,13 +110,9 @@ mod tests {
 
     #[test]
     fn directories_of_other_programs_are_named() {
-        for (files, part) in [
-            (&["member/snap/db"][..], "data directory of an etcd"),
-            (&["store/member.json"], "restored for `coracle up"),
-        ] {
-            let refusal = check(directory(files).path(), true).expect_err("refused").to_string();
-            assert!(refusal.contains(part), "{refusal}");
-        }
+        let refusal =
+            check(directory(&["store/member.json"]).path(), true).expect_err("refused").to_string();
+        assert!(refusal.contains("restored for `coracle up"), "{refusal}");
         for files in [&[][..], &["member.json"], &["store/notes", "other"]] {
             check(directory(files).path(), false).expect("a member may have it");
         }

@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use run_process::supervisor::store_failure;
-use store::Embedded;
 use store::auth::TokenSpec;
 use store::server::{self, ClientRoutes, ConnectionLimits, Security as Demand};
+use store::{Embedded, MemberFolder};
 use store_flags::settings::{ProgramName, Settings};
 use store_flags::urls::Url;
 use tokio::task::JoinSet;
@@ -58,7 +58,7 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
         client_urls = config.client_urls.join(","),
         "starting a member of a store"
     );
-    let opening = Embedded::open(config);
+    let opening = open(config, &data_dir);
     let store = tokio::select! {
         store = opening => store.context("cannot open the store")?,
         signal = signals.next() => return Ok(signal),
@@ -85,6 +85,18 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
         () = running.stop(&store) => outcome,
         signal = signals.next() => bail!("stopped at once by a second {signal}"),
     }
+}
+
+/// Opens the member in etcd's layout. The store of a cluster keeps its own.
+async fn open(mut config: store::Config, data_dir: &Path) -> anyhow::Result<Arc<Embedded>> {
+    if data_dir::cluster_of(data_dir).is_some() {
+        return Ok(Embedded::open(config).await?);
+    }
+    let folder = MemberFolder::new(data_dir);
+    config.data_dir = Some(folder.prepare(&config).await?);
+    let store = Embedded::open(config).await?;
+    folder.link();
+    Ok(store)
 }
 
 async fn follow_revocations(tls: &MemberTls) {
@@ -129,7 +141,7 @@ fn config(
     let initial = match settings.initial_members(&peer_urls) {
         Ok(initial) => initial,
         // An existing member knows its cluster; flags of its first start may be outdated.
-        Err(_) if data_dir.join(data_dir::IDENTITY).exists() => Vec::new(),
+        Err(_) if MemberFolder::new(data_dir).has_member() => Vec::new(),
         Err(error) => return Err(error.into()),
     };
     let mut config = settings.store.clone();

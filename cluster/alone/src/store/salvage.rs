@@ -72,10 +72,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The member's directory, which is `chosen` itself or the store of the cluster there.
+/// The member's directory, which is in the folder `member` of `chosen`, `chosen` itself, or the store of the cluster there.
 fn find_store(chosen: &Path) -> anyhow::Result<PathBuf> {
     let is_store = |dir: &PathBuf| store::Embedded::exists_in(dir) || dir.join("wal").is_dir();
-    let dir = [chosen.to_owned(), data_dir::store_path(chosen)].into_iter().find(is_store);
+    let places =
+        [store::MemberFolder::new(chosen).store(), chosen.to_owned(), data_dir::store_path(chosen)];
+    let dir = places.into_iter().find(is_store);
     let dir = dir.with_context(|| {
         format!("{} has no store; name its directory with --data-dir", chosen.display())
     })?;

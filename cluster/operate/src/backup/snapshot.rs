@@ -135,11 +135,16 @@ fn save_running(
     file: &Path,
     format: SnapshotFormat,
 ) -> anyhow::Result<()> {
-    let save = || {
-        let mut ctl = process::coracle(&process::own_binary(), &["ctl", "snapshot", "save"]);
+    let ctl = |arguments: &[&str]| {
+        let mut ctl = process::coracle(&process::own_binary(), arguments);
         // They may name another cluster than the one of an external etcd.
-        ctl.arg(file).env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
+        ctl.env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         ctl
+    };
+    let save = || {
+        let mut save = ctl(&["ctl", "snapshot", "save"]);
+        save.arg(file);
+        save
     };
     let etcd = match crate::instance::record(path) {
         // Its own store is reached without the settings.
@@ -152,6 +157,9 @@ fn save_running(
             SnapshotFormat::Coracle => "--format=coracle",
             SnapshotFormat::Etcd => "--format=etcd",
         };
+        // A member without a quorum gives a snapshot too. It lists its members only once it has all writes.
+        let mut confirm = ctl(&["ctl", "member", "list", "--command-timeout=2m"]);
+        process::output_with_cause(confirm.args(OWN_TIMEOUTS).arg("--cluster-dir").arg(path))?;
         return process::output_with_cause(
             save().args(OWN_TIMEOUTS).args([format, "--cluster-dir"]).arg(path),
         )

@@ -245,9 +245,17 @@ pub struct PublishMember {
     #[prost(string, repeated, tag = "3")]
     pub client_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+/// Exchanges a member that has lost its data directory for a new one at its peer URLs.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplaceMember {
+    #[prost(uint64, tag = "1")]
+    pub lost: u64,
+    #[prost(uint64, tag = "2")]
+    pub id: u64,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ChangeMembers {
-    #[prost(oneof = "change_members::Change", tags = "1, 2, 3, 4, 5")]
+    #[prost(oneof = "change_members::Change", tags = "1, 2, 3, 4, 5, 6")]
     pub change: ::core::option::Option<change_members::Change>,
 }
 /// Nested message and enum types in `ChangeMembers`.
@@ -264,6 +272,8 @@ pub mod change_members {
         Promote(u64),
         #[prost(message, tag = "5")]
         Publish(super::PublishMember),
+        #[prost(message, tag = "6")]
+        Replace(super::ReplaceMember),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -286,6 +296,35 @@ pub struct KnownMember {
     pub client_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
+    /// Added as a voter, and not promoted yet.
+    #[prost(bool, tag = "6")]
+    pub is_joining: bool,
+    /// The id of its data directory; 0 if the answering member knows none.
+    #[prost(uint64, tag = "7")]
+    pub directory: u64,
+}
+/// The answering member's own place in its cluster.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Standing {
+    #[prost(uint64, tag = "1")]
+    pub member_id: u64,
+    /// It has applied a leader's entry.
+    #[prost(bool, tag = "2")]
+    pub has_history: bool,
+    /// It votes and takes entries.
+    #[prost(bool, tag = "3")]
+    pub is_admitted: bool,
+    #[prost(message, optional, tag = "4")]
+    pub last: ::core::option::Option<LogId>,
+    /// The members by its log, committed or not.
+    #[prost(message, repeated, tag = "5")]
+    pub logged: ::prost::alloc::vec::Vec<KnownMember>,
+    /// The log index of the membership that it has applied.
+    #[prost(uint64, tag = "6")]
+    pub membership_index: u64,
+    /// 0 without one.
+    #[prost(uint64, tag = "7")]
+    pub leader: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MembersAnswer {
@@ -296,6 +335,9 @@ pub struct MembersAnswer {
     /// The latest that the member reads; 0 stands for 1.
     #[prost(uint32, tag = "3")]
     pub storage_version: u32,
+    /// Absent up to release 0.2.0.
+    #[prost(message, optional, tag = "4")]
+    pub standing: ::core::option::Option<Standing>,
 }
 /// Notifies a member that the membership at `index` does not include it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

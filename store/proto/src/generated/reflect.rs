@@ -537,12 +537,17 @@ Field { number: 1, name: "id", json_name: "id", kind: Kind::Uint64, repeated: fa
 Field { number: 2, name: "name", json_name: "name", kind: Kind::String, repeated: false, oneof: None },
 Field { number: 3, name: "client_urls", json_name: "clientUrls", kind: Kind::String, repeated: true, oneof: None },
 ] };
+pub static CORACLE_PEER_REPLACEMEMBER: Message = Message { name: "coracle.peer.ReplaceMember", fields: &[
+Field { number: 1, name: "lost", json_name: "lost", kind: Kind::Uint64, repeated: false, oneof: None },
+Field { number: 2, name: "id", json_name: "id", kind: Kind::Uint64, repeated: false, oneof: None },
+] };
 pub static CORACLE_PEER_CHANGEMEMBERS: Message = Message { name: "coracle.peer.ChangeMembers", fields: &[
 Field { number: 1, name: "add", json_name: "add", kind: Kind::Message(&CORACLE_PEER_ADDMEMBER), repeated: false, oneof: Some("coracle.peer.ChangeMembers.change") },
 Field { number: 2, name: "remove", json_name: "remove", kind: Kind::Uint64, repeated: false, oneof: Some("coracle.peer.ChangeMembers.change") },
 Field { number: 3, name: "update", json_name: "update", kind: Kind::Message(&CORACLE_PEER_UPDATEMEMBER), repeated: false, oneof: Some("coracle.peer.ChangeMembers.change") },
 Field { number: 4, name: "promote", json_name: "promote", kind: Kind::Uint64, repeated: false, oneof: Some("coracle.peer.ChangeMembers.change") },
 Field { number: 5, name: "publish", json_name: "publish", kind: Kind::Message(&CORACLE_PEER_PUBLISHMEMBER), repeated: false, oneof: Some("coracle.peer.ChangeMembers.change") },
+Field { number: 6, name: "replace", json_name: "replace", kind: Kind::Message(&CORACLE_PEER_REPLACEMEMBER), repeated: false, oneof: Some("coracle.peer.ChangeMembers.change") },
 ] };
 pub static CORACLE_PEER_CHANGEANSWER: Message = Message { name: "coracle.peer.ChangeAnswer", fields: &[
 Field { number: 1, name: "index", json_name: "index", kind: Kind::Uint64, repeated: false, oneof: None },
@@ -555,11 +560,23 @@ Field { number: 2, name: "name", json_name: "name", kind: Kind::String, repeated
 Field { number: 3, name: "peer_urls", json_name: "peerUrls", kind: Kind::String, repeated: true, oneof: None },
 Field { number: 4, name: "client_urls", json_name: "clientUrls", kind: Kind::String, repeated: true, oneof: None },
 Field { number: 5, name: "is_learner", json_name: "isLearner", kind: Kind::Bool, repeated: false, oneof: None },
+Field { number: 6, name: "is_joining", json_name: "isJoining", kind: Kind::Bool, repeated: false, oneof: None },
+Field { number: 7, name: "directory", json_name: "directory", kind: Kind::Uint64, repeated: false, oneof: None },
+] };
+pub static CORACLE_PEER_STANDING: Message = Message { name: "coracle.peer.Standing", fields: &[
+Field { number: 1, name: "member_id", json_name: "memberId", kind: Kind::Uint64, repeated: false, oneof: None },
+Field { number: 2, name: "has_history", json_name: "hasHistory", kind: Kind::Bool, repeated: false, oneof: None },
+Field { number: 3, name: "is_admitted", json_name: "isAdmitted", kind: Kind::Bool, repeated: false, oneof: None },
+Field { number: 4, name: "last", json_name: "last", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: None },
+Field { number: 5, name: "logged", json_name: "logged", kind: Kind::Message(&CORACLE_PEER_KNOWNMEMBER), repeated: true, oneof: None },
+Field { number: 6, name: "membership_index", json_name: "membershipIndex", kind: Kind::Uint64, repeated: false, oneof: None },
+Field { number: 7, name: "leader", json_name: "leader", kind: Kind::Uint64, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_MEMBERSANSWER: Message = Message { name: "coracle.peer.MembersAnswer", fields: &[
 Field { number: 1, name: "cluster_id", json_name: "clusterId", kind: Kind::Uint64, repeated: false, oneof: None },
 Field { number: 2, name: "members", json_name: "members", kind: Kind::Message(&CORACLE_PEER_KNOWNMEMBER), repeated: true, oneof: None },
 Field { number: 3, name: "storage_version", json_name: "storageVersion", kind: Kind::Uint32, repeated: false, oneof: None },
+Field { number: 4, name: "standing", json_name: "standing", kind: Kind::Message(&CORACLE_PEER_STANDING), repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_REMOVED: Message = Message { name: "coracle.peer.Removed", fields: &[
 Field { number: 1, name: "index", json_name: "index", kind: Kind::Uint64, repeated: false, oneof: None },

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::clients::{Fleet, Shared};
 use super::cluster::{Binary, Cluster, ClusterError, ClusterSettings};
 use super::command::Arguments;
-use super::faults::{Environment, Plan};
+use super::faults::{Environment, Kind, Plan, run_former_cluster};
 use super::report::{self, Agreement, Fault, Report};
 use super::{final_checks, outages, sandbox};
 use crate::check::{self, check};
@@ -133,6 +133,9 @@ struct Run<'a> {
 
 impl Run<'_> {
     async fn perform(&mut self, env: &mut Environment) -> Result<Agreement, ClusterError> {
+        if self.arguments.kinds().contains(&Kind::OldDirectory) {
+            run_former_cluster(env).await?;
+        }
         env.cluster.recover().await?;
         tracing::info!("the cluster is founded");
         let mut fleet = Fleet::start(&env.shared, self.arguments.rate);
@@ -208,10 +211,8 @@ fn interrupts() -> CancellationToken {
 fn keep_disks(cluster: &Cluster, kept: &Path) {
     for member in &cluster.members {
         let to = kept.join(format!("m{}.data", member.slot));
-        let copied =
-            std::process::Command::new("cp").arg("-a").arg(member.volume.data()).arg(&to).status();
-        if !copied.is_ok_and(|status| status.success()) {
-            tracing::warn!("cannot copy {} to {}", member.volume.data().display(), to.display());
+        if let Err(error) = member.copy(&member.volume.data(), &to) {
+            tracing::warn!(%error, "its files are not kept");
         }
     }
 }

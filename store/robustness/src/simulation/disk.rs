@@ -132,6 +132,14 @@ impl SimulatedDisk {
         state.faults.ends_after = None;
     }
 
+    /// Makes it a disk without files.
+    pub fn forget_files(&self) {
+        let mut state = self.lock();
+        state.durable.clear();
+        state.names.clear();
+        state.failed.clear();
+    }
+
     /// Number of changes so far.
     pub fn changes(&self) -> u64 {
         self.lock().changes

@@ -10,6 +10,7 @@ use store::{Failure, InitialState};
 use super::data_faults::DataFaults;
 use super::disk::{self, Down};
 use super::invariants::Invariants;
+use super::lost_disks::LostDisks;
 use super::member::{Member, Pace, Shared, Status, named};
 use super::network::{Executor, Job, MILLI, Nanos, SimulatedNetwork};
 use super::plan::Rates;
@@ -35,6 +36,7 @@ const SLOW_FACTOR: u64 = 100;
 pub struct Faults {
     random: Random,
     data: DataFaults,
+    pub lost_disks: LostDisks,
     rates: Rates,
     drift: u64,
     recorder: Arc<Recorder>,
@@ -74,6 +76,7 @@ impl Faults {
             directory: directory.display().to_string(),
             random: Random::of(seed, "faults"),
             data: DataFaults::new(Random::of(seed, "data faults")),
+            lost_disks: LostDisks::new(Random::of(seed, "lost disks")),
             rates,
             drift,
             recorder,
@@ -111,6 +114,16 @@ impl Faults {
         for at in 0..targets.members.len() {
             let name = targets.members[at].name.clone();
             match targets.members[at].status() {
+                Status::Ended(Some(refusal @ (Failure::Forgotten(_) | Failure::Outsider)))
+                | Status::Refused(refusal @ Failure::Forgotten(_))
+                    if targets.members[at].has_lost_disk =>
+                {
+                    self.note(format!("{name} is wiped and joins, as it was told: {refusal}"));
+                    targets.members[at].kill();
+                    targets.members[at].wipe(InitialState::Existing)?;
+                    targets.invariants.forget(&name);
+                    self.down_for(targets, &name);
+                }
                 Status::Ended(failure) => {
                     let reason =
                         failure.as_ref().map_or("stopped in order".into(), Failure::to_string);
@@ -133,7 +146,12 @@ impl Faults {
             }
         }
         let now = targets.now;
-        for (_, name) in self.starts.extract_if(.., |(at, _)| *at <= now) {
+        let is_present = |name: &str| {
+            targets.members.iter().all(|member| member.name != name || member.is_present(now))
+        };
+        let due: Vec<_> =
+            self.starts.extract_if(.., |(at, name)| *at <= now && is_present(name)).collect();
+        for (_, name) in due {
             if let Some(member) = targets.members.iter_mut().find(|member| member.name == name)
                 && !member.removed
             {
@@ -231,6 +249,11 @@ impl Faults {
             self.note(format!("{} stands still", targets.members[at].name));
         }
         for text in self.data.inject(targets, &rates, seconds)? {
+            self.note(text);
+        }
+        let lost = self.lost_disks.inject(targets, rates.lost_disk * seconds)?;
+        self.starts.extend(lost.starts);
+        if let Some(text) = lost.note {
             self.note(text);
         }
         self.inject_network(targets, seconds);
@@ -403,7 +426,11 @@ impl Faults {
             let member = &mut targets.members[at];
             member.disk.set_faults(disk::Faults::default());
             if !member.removed && member.status() == Status::Down {
-                member.start()?;
+                if member.is_present(targets.now) {
+                    member.start()?;
+                } else {
+                    self.starts.push((targets.now, member.name.clone()));
+                }
             }
         }
         Ok(())

@@ -11,9 +11,10 @@
 //! - *entries-readable*: no member fails because it cannot read an entry that has left its memory.
 //! - *damage-repaired*: log and snapshot are whole, so no damaged value stops a member or raises an alarm.
 //! - *snapshots-move-forward*: a member's current snapshot is never replaced by an older one.
+//! - *no-panic*: no task panics. Its runtime would only end that task, and the others may hide the loss.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use store::simulation::{Applied, Facts};
 use store::{Embedded, Failure};
@@ -29,6 +30,18 @@ pub struct ViolatedInvariant {
     pub how: String,
 }
 
+/// The first panic of this process, which runs one seed.
+static PANIC: OnceLock<String> = OnceLock::new();
+
+/// Makes every later panic a violation.
+pub fn note_panics() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        PANIC.get_or_init(|| panic.to_string());
+        print(panic);
+    }));
+}
+
 /// Entries that members have applied. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct AppliedEntries(Arc<Mutex<Entries>>);
@@ -40,6 +53,8 @@ struct Entries {
     /// By index: revision and state after it.
     states: BTreeMap<u64, (i64, u32)>,
     broken: Option<ViolatedInvariant>,
+    /// True while a member runs that replays the log of another history.
+    is_ignoring: bool,
 }
 
 impl Entries {
@@ -86,7 +101,18 @@ impl AppliedEntries {
     }
 
     pub fn note(&self, news: Applied) {
-        self.lock().note(news);
+        let mut entries = self.lock();
+        if !entries.is_ignoring {
+            entries.note(news);
+        }
+    }
+
+    /// Runs the `step` of a member, and ignores what it applies if it `is_outsider`.
+    pub fn during<T>(&self, is_outsider: bool, step: impl FnOnce() -> T) -> T {
+        self.lock().is_ignoring = is_outsider;
+        let outcome = step();
+        self.lock().is_ignoring = false;
+        outcome
     }
 
     /// The last index that any member has applied.
@@ -110,7 +136,12 @@ fn violated_by_stop(failure: &Failure) -> Option<&'static str> {
     match failure {
         Failure::UnreadableEntries(_) => Some("entries-readable"),
         Failure::DamagedValue(_) => Some("damage-repaired"),
-        Failure::Removed | Failure::Diverged(_) | Failure::Wal(_) | Failure::Raft(_) => None,
+        Failure::Removed
+        | Failure::Forgotten(_)
+        | Failure::Outsider
+        | Failure::Diverged(_)
+        | Failure::Wal(_)
+        | Failure::Raft(_) => None,
     }
 }
 
@@ -149,6 +180,9 @@ impl Invariants {
 
     /// Returns the first violation.
     pub fn check(&mut self, members: &[Member]) -> Result<(), ViolatedInvariant> {
+        if let Some(how) = PANIC.get() {
+            return Err(ViolatedInvariant { invariant: "no-panic", how: how.clone() });
+        }
         for member in members {
             if let Status::Ended(Some(reason)) | Status::Refused(reason) = member.status()
                 && let Some(invariant) = violated_by_stop(&reason)

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::memory::Budget;
 use store::simulation::{Facts, PeerHandler, open};
-use store::{Config, Embedded, Failure, InitialMember, InitialState, TokioClock};
+use store::{Config, Embedded, Failure, InitialMember, InitialState, OpenError, TokioClock};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
@@ -64,6 +64,12 @@ pub struct Member {
     pub removed: bool,
     /// True if it is an initial member.
     pub founder: bool,
+    /// True while its directory is of another history. As that never becomes ready, clients do not reach it.
+    pub is_outsider: bool,
+    /// True once it has lost a disk. No other member may be refused.
+    pub has_lost_disk: bool,
+    /// Its disk is being exchanged until then.
+    absent_until: Nanos,
     /// Values that its former processes have repaired.
     repaired: u64,
 }
@@ -142,6 +148,9 @@ impl Member {
             frozen_until: 0,
             process: None,
             removed: false,
+            is_outsider: false,
+            has_lost_disk: false,
+            absent_until: 0,
             repaired: 0,
         })
     }
@@ -172,6 +181,28 @@ impl Member {
         config
     }
 
+    /// Gives a member that is down an empty disk, and this `--initial-cluster-state`.
+    pub fn wipe(&mut self, state: InitialState) -> io::Result<()> {
+        base::file::optional(std::fs::remove_dir_all(self.data_dir()))?;
+        self.disk.forget_files();
+        self.state = state;
+        self.is_outsider = false;
+        Ok(())
+    }
+
+    /// Gives a member that is down the disk of `former`, with which it runs from the time `ready`.
+    pub fn take_disk_of(&mut self, former: Self, ready: Nanos) {
+        self.directory = former.directory;
+        self.disk = former.disk;
+        self.is_outsider = true;
+        self.absent_until = ready;
+    }
+
+    /// False while its disk is being exchanged.
+    pub fn is_present(&self, now: Nanos) -> bool {
+        now >= self.absent_until
+    }
+
     /// Starts the process, unless it runs.
     pub fn start(&mut self) -> io::Result<()> {
         if self.process.is_some() {
@@ -199,8 +230,12 @@ impl Member {
             let store = match open(config, Arc::new(peers)).await {
                 Ok(store) => store,
                 Err(error) => {
-                    // Raft applies the log during the start, and can fail there as it does later.
-                    *lock(&told) = Stage::Refused(Failure::from_raft(error.to_string()));
+                    let failure = match error {
+                        OpenError::Refused(failure) => failure,
+                        // Raft applies the log during the start, and can fail there as it does later.
+                        error => Failure::from_raft(error.to_string()),
+                    };
+                    *lock(&told) = Stage::Refused(failure);
                     return;
                 }
             };

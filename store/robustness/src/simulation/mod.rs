@@ -30,6 +30,7 @@ mod determinism;
 mod disk;
 mod faults;
 mod invariants;
+mod lost_disks;
 mod member;
 mod network;
 mod peer;

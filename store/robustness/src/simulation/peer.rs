@@ -104,7 +104,8 @@ impl SimulatedPeer {
             _ => None,
         };
         let Self { network, to, votes, .. } = self;
-        let voter = to.clone();
+        // A member that is replaced votes again under its new id.
+        let voter = format!("{to} ({:x})", caller.to);
         let refusable = Arc::new(std::sync::Mutex::new(reply));
         let taken = Arc::clone(&refusable);
         let job: Job = Box::new(move |here: Executor| -> BoxFuture<'static, ()> {

@@ -33,6 +33,8 @@ pub struct Rates {
     pub slow_link: f64,
     /// A follower builds a snapshot while it installs another.
     pub snapshot_race: f64,
+    /// A member starts with an empty disk, or with the directory of an earlier cluster.
+    pub lost_disk: f64,
 }
 
 /// The plan of a run.
@@ -58,6 +60,8 @@ pub struct Plan {
     pub idles: bool,
     /// True if a follower must catch up over a slow link before the last reads.
     pub ends_with_slow_link: bool,
+    /// True if an earlier cluster has run with the same flags, whose directories return.
+    pub has_former_cluster: bool,
 }
 
 /// Smallest and greatest rate of an enabled fault, per second.
@@ -80,6 +84,7 @@ impl Plan {
         let chosen = *random.pick(&[3, 3, 5]).expect("there are some");
         let (mut values, mut transfers) =
             (Random::of(seed, "values"), Random::of(seed, "transfers"));
+        let mut disks = Random::of(seed, "disks");
         let mut rate = |share: f64| draw_rate(&mut random, share);
         let rates = Rates {
             kill: rate(0.4),
@@ -101,6 +106,7 @@ impl Plan {
             failed_write_back: draw_rate(&mut values, 0.3),
             slow_link: draw_rate(&mut transfers, 0.2) / 2.0,
             snapshot_race: draw_rate(&mut transfers, 0.3),
+            lost_disk: draw_rate(&mut disks, 0.2),
         };
         let spiky = random.happens(0.4);
         let conditions = Conditions {
@@ -131,6 +137,7 @@ impl Plan {
             pause_ms: random.magnitude(1..60),
             idles: random.happens(0.15),
             ends_with_slow_link: transfers.happens(0.25),
+            has_former_cluster: rates.lost_disk > 0.0 && disks.happens(0.3),
         }
     }
 }

@@ -37,7 +37,13 @@ pub fn missing(members: &[Member]) -> Option<String> {
             }
             continue; // It was added, but may never have joined.
         };
+        if member.is_outsider {
+            return Some(format!("{} runs with the directory of another history", member.name));
+        }
         if !leader.voters.contains(&facts.member_id) {
+            if member.founder {
+                return Some(format!("{} has no vote", member.name));
+            }
             continue;
         }
         if facts.applied_index < leader.applied_index {

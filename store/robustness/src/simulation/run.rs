@@ -14,7 +14,8 @@ use tokio::runtime::Runtime;
 use super::clients::{ClientContext, make_requests};
 use super::determinism;
 use super::faults::{Faults, Targets};
-use super::invariants::{AppliedEntries, Invariants, ViolatedInvariant};
+use super::invariants::{AppliedEntries, Invariants, ViolatedInvariant, note_panics};
+use super::lost_disks::is_whole;
 use super::member::{Member, Shared, named};
 use super::network::{MILLI, Nanos, SimulatedNetwork};
 use super::plan::Plan;
@@ -29,6 +30,9 @@ use crate::traffic::{Profile, RequestGenerator};
 
 /// Time limit for clients to finish.
 const CLOSING_BOUND: Nanos = 10_000 * MILLI;
+
+/// Time in which an earlier cluster is founded, and its members meet each other.
+const FORMER_LASTS: Nanos = 3000 * MILLI;
 
 /// A slow link that a member must cope with: 1 Mbit/s, with room for fast clocks.
 const SLOW_BYTES_PER_SECOND: u64 = 200_000;
@@ -113,10 +117,14 @@ pub fn run(
     directory: &Path,
 ) -> anyhow::Result<(Outcome, Vec<Line>)> {
     determinism::simulate(seed);
-    if let Some(bug) = bug {
-        enable(bug);
+    match bug {
+        // An invariant has to find it, even if an assertion does too.
+        Some(bug) => enable(bug),
+        None => note_panics(),
     }
+    let former = run_former_cluster(seed, members, &directory.join("former"))?;
     let mut cluster = SimulatedCluster::new(seed, members, directory)?;
+    cluster.faults.lost_disks.former = former;
     let found = cluster.go()?;
     let lines = cluster.context.recorder.lines();
     // The leader's clock times leases, and may be off.
@@ -129,6 +137,29 @@ pub fn run(
         statistics: cluster.statistics(&lines),
     };
     Ok((outcome, lines))
+}
+
+/// The stopped members of an earlier cluster with the same flags and other writes, if the plan has one.
+fn run_former_cluster(
+    seed: u64,
+    members: Option<usize>,
+    directory: &Path,
+) -> anyhow::Result<Vec<Member>> {
+    if !Plan::of(seed, members).has_former_cluster {
+        return Ok(Vec::new());
+    }
+    let mut cluster = SimulatedCluster::new(seed, members, directory)?;
+    cluster.network.end_faults();
+    for member in &mut cluster.members {
+        member.start()?;
+    }
+    cluster.start_clients();
+    while cluster.now < FORMER_LASTS {
+        cluster.step(false)?;
+    }
+    let is_usable = is_whole(&cluster.members);
+    cluster.members.iter_mut().for_each(Member::kill);
+    Ok(if is_usable { cluster.members } else { Vec::new() })
 }
 
 impl SimulatedCluster {
@@ -295,7 +326,8 @@ impl SimulatedCluster {
         let mut down = Vec::new();
         for turn in 0..self.members.len() {
             let at = (first + turn) % self.members.len();
-            if self.members[at].step(self.now, elapsed) {
+            let member = &mut self.members[at];
+            if self.applied.during(member.is_outsider, || member.step(self.now, elapsed)) {
                 down.push(at);
             }
         }
@@ -312,7 +344,7 @@ impl SimulatedCluster {
         if with_faults {
             faults.inject(&mut targets, elapsed)?;
         }
-        let members = self.members.iter().filter(|member| !member.removed);
+        let members = self.members.iter().filter(|member| !member.removed && !member.is_outsider);
         let members: Vec<_> =
             members.map(|member| (member.name.clone(), member.url.clone())).collect();
         *self.context.members.lock().expect("nobody panics with the members") = members;

@@ -76,6 +76,9 @@ impl Guard {
     where
         R: Future<Output = Result<T, Error>>,
     {
+        if matches!(freshness, Freshness::Local) {
+            self.store.regain_served_state().await?;
+        }
         if !self.enabled() {
             let answer = run().await;
             if !self.enabled() {

@@ -103,8 +103,8 @@ impl DatabaseFile {
         super::import(&source, values).map_err(|error| self.error(error))
     }
 
-    /// The index of the last log entry that the file holds, and the number of members.
-    pub(super) fn position(&self) -> Result<(u64, usize), SnapshotError> {
+    /// The index of the last log entry that the file holds, and the members.
+    pub(super) fn position(&self) -> Result<(u64, Vec<super::messages::Member>), SnapshotError> {
         super::import::position(&self.source).map_err(|error| self.error(error))
     }
 

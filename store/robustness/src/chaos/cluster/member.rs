@@ -49,6 +49,8 @@ pub struct Member {
     pub name: String,
     pub volume: Volume,
     pub controls: Controls,
+    /// True if it is started as `existing`.
+    pub joins: bool,
     process: Option<Child>,
     paused: bool,
     journal: PathBuf,
@@ -64,7 +66,6 @@ pub struct Start<'a> {
     pub network: &'a Network,
     /// `--initial-cluster`: the initial members, or the current ones when this one joins.
     pub initial_cluster: &'a str,
-    pub existing: bool,
     /// False turns syncs off.
     pub fsync: bool,
 }
@@ -91,6 +92,7 @@ impl Member {
             name: name.to_owned(),
             volume: Volume::mount(&own.join("volume"))?,
             controls: Controls::create(&own.join("controls"))?,
+            joins: false,
             process: None,
             paused: false,
             journal,
@@ -146,7 +148,7 @@ impl Member {
             .args(["--listen-peer-urls", &self.peer_url()])
             .args(["--initial-advertise-peer-urls", &self.peer_url()])
             .args(["--initial-cluster", start.initial_cluster])
-            .args(["--initial-cluster-state", if start.existing { "existing" } else { "new" }])
+            .args(["--initial-cluster-state", if self.joins { "existing" } else { "new" }])
             .args(["--initial-cluster-token", "chaos"])
             .args(["--election-timeout", &ELECTION_TIMEOUT.as_millis().to_string()])
             // Low, so that snapshots and purges happen within a short run.
@@ -252,6 +254,31 @@ impl Member {
         let emptied =
             std::fs::remove_dir_all(&self.journal).and_then(|()| std::fs::create_dir_all(&pages));
         Ok(emptied.map_err(io_error("empty", &pages))?)
+    }
+
+    /// Kills it, and moves its data directory off its disk.
+    pub fn keep_former_directory(&mut self) -> Result<(), ClusterError> {
+        self.kill()?;
+        self.copy(&self.volume.data(), &self.former_directory())?;
+        self.wipe()
+    }
+
+    /// Kills it, and replaces its data directory by the one that was kept.
+    pub fn put_back_former_directory(&mut self) -> Result<(), ClusterError> {
+        self.wipe()?;
+        self.copy(&self.former_directory(), &self.volume.data())
+    }
+
+    fn former_directory(&self) -> PathBuf {
+        self.journal.with_file_name("former")
+    }
+
+    pub fn copy(&self, from: &Path, to: &Path) -> Result<(), ClusterError> {
+        let copied = Command::new("cp").arg("-a").args([from, to]).status();
+        let checked = copied.and_then(|status| {
+            status.success().then_some(()).ok_or_else(|| io::Error::other(format!("cp: {status}")))
+        });
+        checked.map_err(|source| self.failed("copy the directory of", source))
     }
 
     /// An error about this member's behaviour.

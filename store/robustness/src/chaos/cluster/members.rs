@@ -85,10 +85,6 @@ impl Cluster {
 
     /// Starts a member that is part of the cluster.
     pub fn start(&mut self, slot: usize) -> Result<(), ClusterError> {
-        self.start_as(slot, false)
-    }
-
-    fn start_as(&mut self, slot: usize, existing: bool) -> Result<(), ClusterError> {
         let cluster: Vec<String> = self
             .members
             .iter()
@@ -100,7 +96,6 @@ impl Cluster {
             pki: &self.pki,
             network: &self.network,
             initial_cluster: &cluster.join(","),
-            existing,
             fsync: self.founding.fsync,
         };
         self.members[slot].start(&start)
@@ -215,6 +210,7 @@ impl Cluster {
         }
         self.replaced += 1;
         self.members[slot].name = format!("m{slot}-{}", self.replaced);
-        self.start_as(slot, true)
+        self.members[slot].joins = true;
+        self.start(slot)
     }
 }

@@ -6,9 +6,9 @@ use std::str::FromStr;
 use serde::Serialize;
 
 use super::{
-    Environment, certificates, damaged_values, full_disk, kill, partition, pause, power_loss,
-    read_only, replace, rolling_restart, rot, slow_disk, slow_link, slow_network, snapshot_race,
-    sync_error,
+    Environment, certificates, damaged_values, full_disk, kill, lost_disk, partition, pause,
+    power_loss, read_only, replace, rolling_restart, rot, slow_disk, slow_link, slow_network,
+    snapshot_race, sync_error,
 };
 use crate::chaos::cluster::ClusterError;
 
@@ -33,6 +33,8 @@ pub enum Kind {
     SlowLink,
     SnapshotRace,
     Replace,
+    LostDisk,
+    OldDirectory,
     Certificates,
     RollingRestart,
 }
@@ -45,7 +47,7 @@ pub struct UnknownKind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 22] = [
         Self::Kill,
         Self::KillLeader,
         Self::KillAll,
@@ -64,6 +66,8 @@ impl Kind {
         Self::SlowLink,
         Self::SnapshotRace,
         Self::Replace,
+        Self::LostDisk,
+        Self::OldDirectory,
         Self::Certificates,
         Self::RollingRestart,
     ];
@@ -88,6 +92,8 @@ impl Kind {
             Self::SlowLink => "slow-link",
             Self::SnapshotRace => "snapshot-race",
             Self::Replace => "replace",
+            Self::LostDisk => "lost-disk",
+            Self::OldDirectory => "old-directory",
             Self::Certificates => "certificates",
             Self::RollingRestart => "rolling-restart",
         }
@@ -114,6 +120,8 @@ impl Kind {
             Self::SlowLink => "a member catches up over a link of 4 Mbit/s",
             Self::SnapshotRace => "a member builds a snapshot while it installs a newer one",
             Self::Replace => "a member is lost for good and another takes its place",
+            Self::LostDisk => "a member starts empty, beside one that has missed writes",
+            Self::OldDirectory => "a member starts with its directory from an earlier cluster",
             Self::Certificates => "all certificates and their authority are replaced",
             Self::RollingRestart => "SIGTERM and a new start, one member after another",
         }
@@ -140,6 +148,8 @@ impl Kind {
             Self::SlowLink => slow_link::inject(env).await,
             Self::SnapshotRace => snapshot_race::inject(env).await,
             Self::Replace => replace::inject(env).await,
+            Self::LostDisk => lost_disk::empty(env).await,
+            Self::OldDirectory => lost_disk::old_directory(env).await,
             Self::Certificates => certificates::inject(env).await,
             Self::RollingRestart => rolling_restart::inject(env).await,
         }

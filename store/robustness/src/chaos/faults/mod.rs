@@ -10,6 +10,7 @@ mod environment;
 mod full_disk;
 mod kill;
 mod kind;
+mod lost_disk;
 mod partition;
 mod pause;
 mod plan;
@@ -27,4 +28,5 @@ mod sync_error;
 
 pub use environment::{Environment, Failover};
 pub use kind::{Kind, UnknownKind};
+pub use lost_disk::run_former_cluster;
 pub use plan::Plan;

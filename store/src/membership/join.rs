@@ -1,0 +1,249 @@
+//! The first start of a member with `--initial-cluster-state existing`: it takes its ids from the running cluster.
+//!
+//! If the member at its peer URLs has run before, the directory was lost, and with it that member's votes. The
+//! leader then replaces that member by a new one in a single change. Rejected: a removal and an addition, between
+//! which a crash would leave a member that no start can mend.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::order::CollectOrdered;
+use futures::StreamExt;
+use store_proto::peer as pb;
+use store_proto::peer::change_members::Change;
+use store_proto::peer::question::Question;
+use store_state::failpoint;
+use tokio::time::Instant;
+
+use super::Refusal;
+use super::bootstrap::{other_initial_members, refuse_etcd};
+use super::report::{Published, Report, ask_each};
+use crate::Error;
+use crate::config::{Config, InitialMember};
+use crate::mvcc::Identity;
+use crate::open_error::OpenError;
+use crate::peer::{CallerIdentity, Network, wire};
+
+/// Timeout of the first report, and of a replacement.
+const ASK_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval of the log's reminder that a replacement waits for a quorum.
+const WAITING_NOTICE: Duration = Duration::from_secs(10);
+
+/// The next step of a member that has no directory.
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    Join(Identity),
+    /// Ask the leader at these URLs, if there is one, to replace the member `lost`.
+    Replace {
+        lost: Identity,
+        leader: Option<Vec<String>>,
+    },
+}
+
+/// Returns the ids of this member in the running cluster. A replacement waits for a quorum without a limit.
+pub(super) async fn join(config: &Config, network: &dyn Network) -> Result<Identity, OpenError> {
+    let refused = |reason| OpenError::Cluster { reason };
+    let mut reports = gather(config, network).await.map_err(refused)?;
+    let mut is_replacing = false;
+    let mut next_notice = Instant::now();
+    loop {
+        let (lost, leader) = match decide(config, &reports, is_replacing).map_err(refused)? {
+            Step::Join(identity) => return Ok(identity),
+            Step::Replace { lost, leader } => (lost, leader),
+        };
+        is_replacing = true;
+        if Instant::now() >= next_notice {
+            next_notice = Instant::now() + WAITING_NOTICE;
+            tracing::warn!(
+                member = format_args!("{:x}", lost.member_id),
+                "this member has run before, and its data directory is empty; it rejoins under a new ID as soon as \
+                 the other members have a quorum. If they cannot have one, start one of them with --force-new-cluster"
+            );
+        }
+        if let Some(leader) = leader {
+            replace(network, &leader, lost).await.map_err(refused)?;
+        }
+        tokio::time::sleep(config.cluster.heartbeat_interval).await;
+        match gather(config, network).await {
+            Ok(newer) => reports = newer,
+            Err(_) => tokio::time::sleep(config.cluster.election_timeout).await,
+        }
+    }
+}
+
+/// The reports of the other initial members that are in a cluster: at least one.
+async fn gather(config: &Config, network: &dyn Network) -> Result<Vec<Report>, String> {
+    let mut outcomes = ask_each(network, other_initial_members(config), ASK_TIMEOUT);
+    let mut reports = Vec::new();
+    let mut last = "no other member is named".to_owned();
+    let mut patience = ASK_TIMEOUT * 2;
+    while let Ok(Some(outcome)) = tokio::time::timeout(patience, outcomes.next()).await {
+        match outcome {
+            Ok(report) if report.answer.members.is_empty() => {
+                last = format!("{} is in no cluster yet", report.urls.join(","));
+            }
+            Ok(report) => {
+                reports.push(report);
+                patience = config.cluster.election_timeout;
+            }
+            Err((urls, status)) => last = format!("{}: {}", urls.join(","), status.message()),
+        }
+    }
+    if reports.is_empty() {
+        refuse_etcd(network, other_initial_members(config)).await?;
+        return Err(format!("cannot fetch cluster info from peer urls: {last}"));
+    }
+    Ok(reports)
+}
+
+/// `is_replacing` waives the comparison with `--initial-cluster`, which may be as old as the lost member.
+fn decide(config: &Config, reports: &[Report], is_replacing: bool) -> Result<Step, String> {
+    let leader_of =
+        |report: &Report| report.answer.standing.as_ref().map(|standing| standing.leader);
+    let newest = reports.iter().max_by_key(|report| {
+        let index = report.answer.standing.as_ref().map(|standing| standing.membership_index);
+        (leader_of(report).is_some_and(|leader| leader != 0), index)
+    });
+    let newest = newest.expect("there is a report");
+    let (cluster_id, members) = (newest.answer.cluster_id, &newest.answer.members);
+    let has_run = |member: &pb::KnownMember| {
+        let mut ours = reports.iter().filter(|report| report.answer.cluster_id == cluster_id);
+        ours.any(|report| report.has_seen_run(member.id, Published::Name))
+            && !failpoint!(BlankMemberVotes)
+    };
+    let initial = &config.cluster.initial;
+    let is_me = |member: &&pb::KnownMember| {
+        described(initial, member).is_some_and(|named| named.name == config.name)
+    };
+    // In the middle of a replacement both the lost and the new member are listed.
+    let me = members.iter().filter(is_me).min_by_key(|member| has_run(member));
+    if let Some(lost) = me.filter(|me| has_run(me)) {
+        if reports.iter().all(|report| report.answer.standing.is_none()) {
+            return Err(cannot_replace(lost.id));
+        }
+        let leader = members
+            .iter()
+            .find(|member| Some(member.id) == leader_of(newest) && member.id != lost.id);
+        let lost = Identity { cluster_id, member_id: lost.id };
+        return Ok(Step::Replace { lost, leader: leader.map(|leader| leader.peer_urls.clone()) });
+    }
+    let wrong =
+        |reason: String| Err(format!("error validating peerURLs {}: {reason}", shown(members)));
+    if !is_replacing {
+        if members.iter().map(|member| &member.peer_urls).collect_set().len() != initial.len() {
+            return wrong("member count is unequal".into());
+        }
+        if let Some(member) = members.iter().find(|member| described(initial, member).is_none()) {
+            let (id, urls) = (member.id, member.peer_urls.join(" "));
+            return wrong(format!(
+                "PeerURLs: no match found for existing member ({id:x}, [{urls}])"
+            ));
+        }
+    }
+    match me {
+        Some(me) => Ok(Step::Join(Identity { cluster_id, member_id: me.id })),
+        None => wrong(format!("member {:?} was not added to the cluster", config.name)),
+    }
+}
+
+/// The initial member with the peer URLs of `member`.
+fn described<'a>(
+    initial: &'a [InitialMember],
+    member: &pb::KnownMember,
+) -> Option<&'a InitialMember> {
+    let urls: BTreeSet<&String> = member.peer_urls.iter().collect_set();
+    initial.iter().find(|named| named.peer_urls.iter().collect_set() == urls)
+}
+
+/// Asks the leader for the replacement. Fails only if no further attempt can succeed; the next reports tell
+/// the outcome.
+async fn replace(network: &dyn Network, leader: &[String], lost: Identity) -> Result<(), String> {
+    let replacement = pb::ReplaceMember { lost: lost.member_id, id: rand::random::<u64>().max(1) };
+    let change = pb::ChangeMembers { change: Some(Change::Replace(replacement)) };
+    let caller = CallerIdentity {
+        cluster_id: lost.cluster_id,
+        from: lost.member_id,
+        membership: u64::MAX,
+        ..CallerIdentity::ANONYMOUS
+    };
+    let peer = network.peer(leader);
+    let asking = peer.ask(caller, wire::question(Question::ChangeMembers(change)));
+    let Ok(Err(status)) = tokio::time::timeout(ASK_TIMEOUT, asking).await else { return Ok(()) };
+    match crate::remote::from_status(status) {
+        // The answer of 0.2.0 to a change that it does not know.
+        Error::Membership(Refusal::NotFound) => Err(cannot_replace(lost.member_id)),
+        Error::Membership(Refusal::PeerUrlExists) => Err(format!(
+            "member {:x} runs at this member's peer URLs; check --name and --initial-cluster",
+            lost.member_id
+        )),
+        error => {
+            tracing::debug!(%error, "the lost member is not replaced yet");
+            Ok(())
+        }
+    }
+}
+
+fn cannot_replace(id: u64) -> String {
+    format!(
+        "member {id:x} has run before, and its data directory is empty. The leader's release cannot replace it: run \
+         `member remove {id:x}` and `member add`, and start this member again"
+    )
+}
+
+fn shown(members: &[pb::KnownMember]) -> String {
+    let members =
+        members.iter().map(|member| format!("({:x}, [{}])", member.id, member.peer_urls.join(" ")));
+    members.collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The step of member `b`, if member 1 at `a` reports members with these ids, URLs and names.
+    fn step(members: &[(u64, &str, &str)], leader: Option<u64>) -> Result<Step, String> {
+        let known = |(id, url, name): &(u64, &str, &str)| pb::KnownMember {
+            id: *id,
+            name: (*name).to_owned(),
+            peer_urls: vec![(*url).to_owned()],
+            ..Default::default()
+        };
+        let members: Vec<_> = members.iter().map(known).collect();
+        let standing = leader.map(|leader| pb::Standing {
+            leader,
+            logged: members.clone(),
+            ..Default::default()
+        });
+        let answer = pb::MembersAnswer { cluster_id: 9, members, standing, storage_version: 0 };
+        let mut config = Config { name: "b".into(), ..Config::default() };
+        let initial =
+            |name: &str| InitialMember { name: name.into(), peer_urls: vec![name.into()] };
+        config.cluster.initial = vec![initial("a"), initial("b")];
+        decide(&config, &[Report { urls: vec!["a".into()], answer }], false)
+    }
+
+    #[test]
+    fn a_joining_member_gets_its_id_from_the_cluster() {
+        let joined = Ok(Step::Join(Identity { cluster_id: 9, member_id: 2 }));
+        assert_eq!(step(&[(1, "a", "a"), (2, "b", "")], None), joined);
+        assert_eq!(step(&[(1, "a", "a"), (7, "b", "b"), (2, "b", "")], Some(1)), joined);
+        let count = step(&[(1, "a", "a")], None);
+        assert!(count.is_err_and(|text| text.ends_with("member count is unequal")));
+        let other = step(&[(1, "a", "a"), (2, "x", "")], None);
+        assert!(other.is_err_and(|text| text.contains("no match found for existing member (2,")));
+    }
+
+    #[test]
+    fn the_id_of_a_member_that_has_run_is_never_taken() {
+        let members = [(1, "a", "a"), (2, "b", "b"), (3, "added later", "c")];
+        let lost = Identity { cluster_id: 9, member_id: 2 };
+        assert_eq!(
+            step(&members, Some(1)),
+            Ok(Step::Replace { lost, leader: Some(vec!["a".into()]) })
+        );
+        for leader in [0, 2] {
+            assert_eq!(step(&members, Some(leader)), Ok(Step::Replace { lost, leader: None }));
+        }
+        assert!(step(&members, None).is_err_and(|text| text.contains("`member remove 2`")));
+    }
+}
