@@ -1,5 +1,5 @@
 //! Transactions that a full store accepts, because they lead to deletions
-//! (`docs/adr/0105-a-full-store-takes-cleanups.md`).
+//! (`docs/design/store.md`).
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

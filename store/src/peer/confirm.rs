@@ -1,4 +1,4 @@
-//! Confirmation of leadership by a quorum (`docs/adr/0088-a-round-asks-only-a-quorum.md`).
+//! Confirmation of leadership by a quorum (`docs/design/store.md`).
 //!
 //! The leader asks voters whether they have voted in a later term, each on an append stream that is
 //! kept for this. It asks only those that made the last quorum. The others are asked when one of

@@ -1,5 +1,5 @@
 //! Negotiation of versions between members of different releases
-//! (`docs/adr/0036-members-negotiate-versions.md`).
+//! (`docs/design/store.md`).
 //!
 //! A call offers a range of each version, and its answer names the highest that both sides have. Releases
 //! that send nothing have version 1.

@@ -7,7 +7,7 @@
 //!
 //! If that provably reaches the end of the log, nothing is lost, and a start does it unasked.
 //! Otherwise the operator sees the [`Loss`] first. Only a member without peers is changed: others
-//! count on a member's votes and uncommitted entries, which a gap may hide. Decision 118 has the reasons.
+//! count on a member's votes and uncommitted entries, which a gap may hide. `docs/design/store.md` has the reasons.
 
 mod error;
 mod examine;

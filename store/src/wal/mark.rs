@@ -8,7 +8,7 @@
 //! The mark itself is not synced with each group, and need not be: it is written after the records
 //! are on disk, so an outdated mark after a power loss only covers less. It reaches the disk when
 //! the system writes it back, and at the latest when the log is closed. Its limits are described in
-//! [adr/0011](../../../docs/adr/0011-what-was-synced-is-marked.md).
+//! `docs/design/store.md`.
 //!
 //! ```text
 //!   slot 0 at 0, slot 1 at 512; written in turn, so that a torn write leaves the mark before it
