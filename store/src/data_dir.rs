@@ -371,12 +371,20 @@ fn place_wal(path: &Path, wal: &Path) -> Result<(), OpenError> {
             false => Err(OpenError::WalElsewhere { present, asked: wal }),
         };
     }
-    let mut entries = entries(&wal).map_err(io_error("read directory", &wal))?;
-    if entries.next().is_some() {
-        return Err(OpenError::WalNotEmpty { wal });
-    }
+    check_new_wal(path, &wal)?;
     sync_above(&wal).map_err(io_error("sync the directories above", &wal))?;
     std::os::unix::fs::symlink(&wal, &link).map_err(io_error("create link", &link))
+}
+
+/// Refuses the directory `wal` if it has content, and the member in `path` has no log yet.
+pub(crate) fn check_new_wal(path: &Path, wal: &Path) -> Result<(), OpenError> {
+    let found = base::file::optional(entries(wal)).map_err(io_error("read directory", wal))?;
+    if path.join(WAL).symlink_metadata().is_err()
+        && found.is_some_and(|mut found| found.next().is_some())
+    {
+        return Err(OpenError::WalNotEmpty { wal: wal.to_owned() });
+    }
+    Ok(())
 }
 
 fn refuse_foreign(path: &Path) -> Result<(), OpenError> {

@@ -209,8 +209,10 @@ impl Embedded {
 
     /// Empties the directory of a member that was refused before it had any data, so that the next start may join.
     fn remove_if_refused(&self, disk: &OnDisk) {
-        let is_refused =
-            matches!(*self.failed.borrow(), Some(Failure::Forgotten(_) | Failure::Outsider));
+        let is_refused = matches!(
+            *self.failed.borrow(),
+            Some(Failure::Forgotten(_) | Failure::Outsider | Failure::Removed)
+        );
         let is_empty = self.is_blank() && self.log.purged_index().is_none();
         if is_refused
             && is_empty

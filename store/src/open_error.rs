@@ -9,7 +9,7 @@ use crate::wal::WalError;
 
 /// Advice for a member with damaged files.
 pub(crate) const WAY_OUT: &str = "restore the data directory from a snapshot, or, where other \
-    members have the data, remove this one from the cluster and add it anew with another directory; \
+    members have the data, add it anew by a start with an empty directory and --initial-cluster-state existing; \
     keep this one until the cluster is whole";
 
 /// Each error names the file, the problem and the way out.

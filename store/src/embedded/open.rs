@@ -18,7 +18,7 @@ use super::{Embedded, Member, OnDisk};
 use crate::auth::Tokens;
 use crate::auto_traits::Checked;
 use crate::config::Config;
-use crate::data_dir::DataDir;
+use crate::data_dir::{DataDir, check_new_wal};
 use crate::disk::Disk;
 use crate::failure::Failure;
 use crate::lease::{self, Lessor};
@@ -91,6 +91,10 @@ impl Embedded {
     async fn assemble(config: Config, network: Arc<dyn Network>) -> Result<Arc<Self>, OpenError> {
         let failed = watch::Sender::new(None);
         let known = config.data_dir.as_deref().is_some_and(DataDir::is_known);
+        if let (false, Some(dir), Some(wal)) = (known, &config.data_dir, &config.wal_dir) {
+            // Before the plan, which may change the cluster.
+            check_new_wal(dir, wal)?;
+        }
         let plan = if known { None } else { Some(membership::plan(&config, &*network).await?) };
         let planned = plan.as_ref().map(|plan| plan.identity);
         let (identity, log, disk, summary) = match &config.data_dir {
@@ -109,6 +113,12 @@ impl Embedded {
             Some(disk) => Directories::open(Arc::clone(&config.disk), disk.dir.directories())?,
             None => Directories::in_memory(),
         };
+        if directories.is_claimed() {
+            if !config.cluster.force_new {
+                return Err(OpenError::Refused(Failure::Outsider));
+            }
+            directories.reset().await.map_err(raft_failed)?;
+        }
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
         let values = disk.as_ref().map_or_else(Values::default, |disk| {

@@ -23,9 +23,11 @@ fn sh(dir: &Path, script: &str) {
 
 /// Starts the member in the store's directory `dir`, and returns the value of a key before it becomes `next`.
 async fn exchange_in(dir: PathBuf, next: &str) -> Option<String> {
-    let store = Embedded::open(Config { data_dir: Some(dir), ..Config::default() })
-        .await
-        .expect("it opens");
+    exchange_with(Config { data_dir: Some(dir), ..Config::default() }, next).await
+}
+
+async fn exchange_with(config: Config, next: &str) -> Option<String> {
+    let store = Embedded::open(config).await.expect("it opens");
     let former = get(&store, "key").await;
     put(&store, "key", next).await;
     store.shutdown().await;
@@ -34,9 +36,19 @@ async fn exchange_in(dir: PathBuf, next: &str) -> Option<String> {
 
 /// The same, as `coracle store` starts it.
 async fn exchange(data_dir: &Path, next: &str) -> Result<Option<String>, FolderError> {
+    exchange_with_wal(data_dir, None, next).await
+}
+
+async fn exchange_with_wal(
+    data_dir: &Path,
+    wal_dir: Option<PathBuf>,
+    next: &str,
+) -> Result<Option<String>, FolderError> {
     std::fs::create_dir_all(data_dir).expect("it is created");
     let folder = MemberFolder::new(data_dir);
-    let former = exchange_in(folder.prepare(&Config::default()).await?, next).await;
+    let mut config = Config { wal_dir, ..Config::default() };
+    folder.prepare(&mut config).await?;
+    let former = exchange_with(config, next).await;
     folder.link();
     Ok(former)
 }
@@ -57,6 +69,8 @@ async fn restored(root: &Path) {
 async fn scripts_do_what_they_do_with_etcd_or_fail_aloud() {
     for (script, expected) in [
         ("true", Ok(Some("second"))),
+        // A crash while the links were made.
+        ("rm data/snap", Ok(Some("second"))),
         ("rm -rf data/member", Ok(None)),
         ("rm -rf data/member/*", Ok(None)),
         ("mv data/member data/member.bak", Ok(None)),
@@ -157,4 +171,33 @@ async fn a_restore_needs_a_directory_without_a_member_and_leaves_nothing_if_it_f
     sh(&data, "rm -rf member");
     restore("backup").expect("only links are left");
     assert_eq!(exchange(&data, "next").await.expect("it starts").as_deref(), Some("backup"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_log_may_lie_anywhere_in_either_layout() {
+    for (wal, is_former) in [
+        ("log", false),
+        ("log", true),
+        ("data/wal", false),
+        ("data/wal", true),
+        ("data/member/wal", false),
+    ] {
+        let root = crate::scratch::in_memory();
+        let data = root.path().join("data");
+        let wal_dir = Some(root.path().join(wal));
+        if is_former {
+            let config = Config {
+                data_dir: Some(data.clone()),
+                wal_dir: wal_dir.clone(),
+                ..Config::default()
+            };
+            exchange_with(config, "1").await;
+        } else {
+            exchange_with_wal(&data, wal_dir.clone(), "1").await.expect("it starts");
+        }
+        for (expected, next) in [("1", "2"), ("2", "3")] {
+            let found = exchange_with_wal(&data, wal_dir.clone(), next).await.expect("it starts");
+            assert_eq!(found.as_deref(), Some(expected), "{wal}");
+        }
+    }
 }

@@ -18,7 +18,7 @@ use crate::snapshot::make_private;
 
 pub(super) const MOVING: &str = "member.moving";
 /// The files that 0.2.0 reads.
-const LINKED: [&str; 6] = ["LOCK", "member.json", "snap", "wal", "wal.synced", "sled"];
+const LINKED: [&str; 6] = ["snap", "LOCK", "member.json", "wal", "wal.synced", "sled"];
 
 fn target_of(link: &Path) -> PathBuf {
     Path::new(MEMBER).join(STORE).join(link.file_name().unwrap_or_default())
@@ -33,14 +33,22 @@ pub(super) fn is_link(path: &Path) -> bool {
 /// starts with a part of them, and the lock last, so that it holds while the others move.
 fn files(folder: &MemberFolder) -> Result<Vec<PathBuf>, OpenError> {
     let mut paths = paths_in(&folder.data_dir)?;
-    paths.retain(|path| data_dir::is_own_file(path) && !is_link(path));
+    // `--wal-dir` may name the folder `wal` here, to which the store then links.
+    let is_in_use = |path: &Path| {
+        let inside = folder.store().join(path.file_name().unwrap_or_default());
+        inside.is_symlink() && inside.canonicalize().ok() == path.canonicalize().ok()
+    };
+    paths.retain(|path| data_dir::is_own_file(path) && !is_link(path) && !is_in_use(path));
     paths.sort_by_key(|path| (!path.ends_with("member.json"), path.ends_with("LOCK")));
     Ok(paths)
 }
 
 /// True if the data directory has a store in the former layout, or one that is being moved.
 pub(super) fn is_present(folder: &MemberFolder) -> bool {
-    let has = |name: &str| folder.data_dir.join(name).symlink_metadata().is_ok();
+    let has = |name: &str| {
+        let path = folder.data_dir.join(name);
+        path.symlink_metadata().is_ok() && !is_link(&path)
+    };
     let has_store = ["member.json", "snap", "wal.synced", data_dir::RESTORING].into_iter().any(has);
     has(MOVING) || has_store && !is_link(&folder.data_dir.join("snap"))
 }

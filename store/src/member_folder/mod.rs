@@ -21,7 +21,7 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use base::file::{PRIVATE, Survives};
+use base::file::Survives;
 
 use crate::config::Config;
 use crate::data_dir::{self, DataDir, io_error};
@@ -81,9 +81,21 @@ impl MemberFolder {
             || matches!(self.content(), Ok(Content::Etcd))
     }
 
-    /// Brings the directory into this layout, whatever release or program has left it. Returns the path for
-    /// [`Config::data_dir`]. After a crash, the next call goes on.
-    pub async fn prepare(&self, config: &Config) -> Result<PathBuf, FolderError> {
+    /// Brings the directory into this layout, whatever release or program has left it, and points `config` to
+    /// the store. After a crash, the next call goes on.
+    pub async fn prepare(&self, config: &mut Config) -> Result<(), FolderError> {
+        config.wal_dir.take_if(|wal| self.is_default_wal(wal));
+        config.data_dir = Some(self.arrange(config).await?);
+        Ok(())
+    }
+
+    /// True if `--wal-dir` only spells out etcd's default.
+    fn is_default_wal(&self, wal: &Path) -> bool {
+        std::path::absolute(wal).ok() == std::path::absolute(self.member().join("wal")).ok()
+    }
+
+    /// Returns the store's directory.
+    async fn arrange(&self, config: &Config) -> Result<PathBuf, FolderError> {
         let lock = File::open(&self.data_dir).map_err(io_error("open", &self.data_dir))?;
         if !data_dir::lock_exclusively(&lock).map_err(io_error("lock", &self.data_dir))? {
             return Err(
@@ -122,9 +134,10 @@ impl MemberFolder {
     pub fn restore(
         &self,
         snapshot: &Path,
-        options: RestoreOptions,
+        mut options: RestoreOptions,
         on_progress: OnProgress<'_>,
     ) -> Result<Restored, RestoreError> {
+        options.wal_dir.take_if(|wal| self.is_default_wal(wal));
         if snapshot::is_unfinished(&self.data_dir) {
             // Release 0.2.0 has begun it. The first start moves the files.
             return snapshot::restore(snapshot, &self.data_dir, options, on_progress);
@@ -191,7 +204,7 @@ impl MemberFolder {
     fn refuse_foreign(&self) -> Result<(), OpenError> {
         let is_expected = |path: &PathBuf| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            name.starts_with(MEMBER)
+            [MEMBER, "damaged-", "reserve."].iter().any(|start| name.starts_with(start))
                 || data_dir::INITIAL_FILES.contains(&&*name)
                 || path.join(STORE).is_dir()
                 || path.join("snap/db").is_file()
@@ -217,14 +230,11 @@ impl MemberFolder {
 /// Creates an empty `member` folder, or completes one.
 fn create(member: &Path) -> io::Result<()> {
     make_private(member)?;
-    for guard in GUARDS {
-        base::file::replace(
-            &member.join(guard),
-            GUARD_TEXT.as_bytes(),
-            PRIVATE,
-            Survives::PowerLoss,
-        )?;
+    for guard in GUARDS.map(|name| member.join(name)).iter().filter(|guard| !guard.is_file()) {
+        std::fs::write(guard, GUARD_TEXT)?;
     }
+    // Only their names matter. A store without them would count as tampered with.
+    base::file::sync_directory(member)?;
     make_private(&member.join(STORE))
 }
 

@@ -83,14 +83,12 @@ impl Subject<'_> {
         let newest = with_history.iter().max_by_key(|report| report.last());
         let voters: Vec<pb::KnownMember> = newest
             .map_or_else(|| self.voters.to_vec(), |report| report.voters().cloned().collect());
-        if self.count(&voters, &with_history) > voters.len() / 2 {
-            return Verdict::Admitted { floor: (0, 0) };
-        }
+        let has_quorum = self.count(&voters, &with_history) > voters.len() / 2;
         let others = voters.iter().filter(|voter| voter.id != me).count();
-        if !voters.is_empty() && self.count(&voters, &ours) == others {
-            // etcd's member that has acknowledged the last write has applied it.
-            let furthest = ours.iter().map(|report| report.last()).max();
-            let floor = furthest.filter(|_| origin == Origin::Etcd).unwrap_or_default();
+        if has_quorum || !voters.is_empty() && self.count(&voters, &ours) == others {
+            // It may have acknowledged entries before it was ready, as etcd's members have before they
+            // stopped. The furthest reporter has those.
+            let floor = ours.iter().map(|report| report.last()).max().unwrap_or_default();
             return Verdict::Admitted { floor };
         }
         Verdict::Wait
@@ -144,7 +142,7 @@ mod tests {
     use super::*;
 
     const IDENTITY: Identity = Identity { cluster_id: 9, member_id: 1 };
-    const ADMITTED: Verdict = Verdict::Admitted { floor: (0, 0) };
+    const FOUNDER: Verdict = Verdict::Admitted { floor: (0, 0) };
 
     fn voters(count: usize) -> Vec<pb::KnownMember> {
         let voter =
@@ -184,29 +182,29 @@ mod tests {
         use Origin::{Empty, Etcd, Restored};
         for (origin, letters, expected) in [
             (Empty, "--", Verdict::Wait),
-            (Empty, "b-", ADMITTED),
+            (Empty, "b-", FOUNDER),
             (Empty, "b---", Verdict::Wait),
-            (Empty, "bb--", ADMITTED),
+            (Empty, "bb--", FOUNDER),
             // The one that answers may have missed this member's whole life.
             (Empty, "h-", Verdict::Wait),
-            (Empty, "hh", ADMITTED),
-            (Empty, "h", ADMITTED),
-            (Empty, "hhh-", ADMITTED),
+            (Empty, "hh", Verdict::Admitted { floor: (1, 3) }),
+            (Empty, "h", Verdict::Admitted { floor: (1, 2) }),
+            (Empty, "hhh-", Verdict::Admitted { floor: (1, 4) }),
             (Empty, "hhb-", Verdict::Wait),
-            (Empty, "hhhb", ADMITTED),
+            (Empty, "hhhb", Verdict::Admitted { floor: (1, 4) }),
             (Empty, "k-", Verdict::Forgotten),
             (Empty, "o-", Verdict::Forgotten),
             (Empty, "kb", Verdict::Forgotten),
             (Empty, "f-", Verdict::Wait),
             (Empty, "ff", Verdict::Outsider),
-            (Restored, "kb", ADMITTED),
-            (Restored, "fb", ADMITTED),
+            (Restored, "kb", FOUNDER),
+            (Restored, "fb", FOUNDER),
             (Restored, "k-", Verdict::Wait),
             (Restored, "kk", Verdict::Forgotten),
-            (Restored, "hh", ADMITTED),
+            (Restored, "hh", Verdict::Admitted { floor: (1, 3) }),
             (Etcd, "b-", Verdict::Wait),
             (Etcd, "bb", Verdict::Admitted { floor: (0, 3) }),
-            (Etcd, "hh", ADMITTED),
+            (Etcd, "hh", Verdict::Admitted { floor: (1, 3) }),
         ] {
             let voters = voters(letters.len() + 1);
             let subject = Subject { identity: IDENTITY, voters: &voters };
@@ -221,8 +219,11 @@ mod tests {
     #[test]
     fn a_joining_member_founds_nothing() {
         let subject = Subject { identity: IDENTITY, voters: &[] };
-        for (letters, expected) in [("--", Verdict::Wait), ("bb", Verdict::Wait), ("hh", ADMITTED)]
-        {
+        for (letters, expected) in [
+            ("--", Verdict::Wait),
+            ("bb", Verdict::Wait),
+            ("hh", Verdict::Admitted { floor: (1, 3) }),
+        ] {
             assert_eq!(
                 subject.judge_blank(Origin::Empty, &reports(letters)),
                 expected,

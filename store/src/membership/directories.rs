@@ -81,6 +81,16 @@ impl Directories {
         self.lock().as_ref()?.peers.get(&id).copied()
     }
 
+    /// True if a leader has claimed the place of this member before it had any peer.
+    pub fn is_claimed(&self) -> bool {
+        self.lock().as_ref().is_some_and(|known| known.own == BLANK && !known.peers.is_empty())
+    }
+
+    /// Forgets the claim of a leader.
+    pub async fn reset(&self) -> io::Result<()> {
+        self.save(Known::default()).await
+    }
+
     /// Replaces what is known, once that is durable: a peer must never know more than a restart does.
     pub async fn save(&self, known: Known) -> io::Result<()> {
         if let Some((disk, path)) = self.file.clone() {

@@ -232,3 +232,49 @@ async fn a_killed_member_without_a_quorum_serves_no_older_state() {
     cluster.store(0).regain_served_state().await.expect("a quorum tells it");
     cluster.stop_all().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_wiped_founder_whose_flags_name_no_peer_ends_at_the_leaders_call() {
+    let mut cluster = TestCluster::start(1, Transport::Memory(Memory::default()), true).await;
+    for _ in 0..2 {
+        let number =
+            cluster.add_place(cluster.members.iter().map(|member| member.named()).collect());
+        cluster
+            .store(0)
+            .member_add(&[cluster.members[number].url.clone()], false)
+            .await
+            .expect("it is added");
+        cluster.open_all().await;
+        until("its vote", || {
+            cluster.store(0).logged_voters().is_some_and(|voters| voters.len() > number)
+        })
+        .await;
+    }
+    until_acquainted(&cluster).await;
+    cluster.kill(0).await;
+    wipe(&cluster, 0);
+    cluster.open(0).await.expect("it has nobody to ask");
+    assert_eq!(failure(&cluster, 0).await, Failure::Outsider);
+    cluster.stop(0).await;
+    let refused = cluster.open(0).await;
+    assert!(matches!(refused, Err(OpenError::Refused(Failure::Outsider))), "{refused:?}");
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_founder_that_was_replaced_before_can_lose_its_disk_again() {
+    let mut cluster = on_disk().await;
+    for state in [InitialState::Existing, InitialState::New] {
+        cluster.kill(1).await;
+        wipe(&cluster, 1);
+        cluster.members[1].config.cluster.state = state;
+        cluster.open(1).await.expect("it opens");
+        idle(&cluster).await;
+    }
+    // Its flags give it the id that was removed.
+    assert!(cluster.store(1).failed().borrow().is_some());
+    cluster.stop(1).await;
+    cluster.members[1].config.cluster.state = InitialState::Existing;
+    cluster.open_all().await;
+    cluster.stop_all().await;
+}

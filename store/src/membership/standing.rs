@@ -8,7 +8,7 @@
 //!
 //! Admission is not saved: a member that is still blank at its next start asks again.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -24,6 +24,7 @@ use super::directories::{BLANK, Known};
 use super::report::{Report, ask_each, voters_among};
 use crate::Embedded;
 use crate::failure::Failure;
+use crate::peer::CallerIdentity;
 use crate::raft::types::term_of;
 use crate::tracked::spawn_until;
 
@@ -40,6 +41,8 @@ pub(crate) struct Admission {
     floor: Mutex<Option<(u64, u64)>>,
     /// Notified when a call was refused. Its caller runs, so another survey may settle the matter.
     refused: Notify,
+    /// The id and the directory of a leader that has met another directory in this lone member's place.
+    claimant: OnceLock<(u64, u64)>,
 }
 
 impl Admission {
@@ -87,10 +90,39 @@ impl Embedded {
         }
         if self.is_blank() && self.admission.floor().is_some_and(|floor| last < floor) {
             return Err(Status::unavailable(
-                "another member has taken over later writes from etcd",
+                "the member has no log, and knows of a longer one than the candidate's",
             ));
         }
         Ok(())
+    }
+
+    /// Takes note of a leader whose entries were refused.
+    ///
+    /// The founder of a cluster that grew later has no peer in its flags. With an empty disk it has nobody to
+    /// ask, and founds the cluster again. Only the real leader's call tells it.
+    pub(crate) fn note_refused_leader(&self, leader: &CallerIdentity) {
+        let identity = self.published.identity;
+        let is_meant = leader.cluster_id == identity.cluster_id && leader.to == identity.member_id;
+        // A member that has had peers has a directory id, and a restored one is meant to be alone.
+        let is_new = self.links.directories.own() == Some(BLANK) && self.origin() == Origin::Empty;
+        if let (Some(directory), Some(_)) = (leader.directory, leader.to_directory)
+            && is_meant
+            && is_new
+            && self.known_members().iter().map(|member| member.id).eq([identity.member_id])
+        {
+            self.admission.claimant.get_or_init(|| (leader.from, directory));
+            self.admission.refused.notify_one();
+        }
+    }
+
+    /// Ends a lone member that a leader has claimed. The note makes later starts fail before they serve.
+    async fn end_if_claimed(&self) {
+        let Some(claimant) = self.admission.claimant.get() else { return };
+        let known = Known { own: BLANK, peers: [*claimant].into() };
+        if let Err(error) = self.links.directories.save(known).await {
+            tracing::warn!(%error, "cannot note that this directory is refused");
+        }
+        self.end_with(Failure::Outsider);
     }
 
     /// True once a restart would find that this member has a log. Until then it must not publish its name.
@@ -143,6 +175,7 @@ impl Embedded {
         };
         if peers.is_empty() {
             self.admission.grant((0, 0));
+            self.end_if_claimed().await;
             return false;
         }
         let subject = Subject { identity: self.published.identity, voters: &voters };
@@ -229,7 +262,10 @@ impl Embedded {
         else {
             return Ok(true);
         };
-        if subject.is_outsider(&known, &reports) && !failpoint!(OldDirectoryAccepted) {
+        if self.leader().is_none()
+            && subject.is_outsider(&known, &reports)
+            && !failpoint!(OldDirectoryAccepted)
+        {
             self.end_with(Failure::Outsider);
             return Ok(false);
         }

@@ -79,7 +79,11 @@ impl PeerHandler {
         caller: CallerIdentity,
         requests: BoxStream<'static, Result<pb::AppendRequest, Status>>,
     ) -> Result<Responses, Status> {
-        let store = self.authorize(&caller)?;
+        let store = self.authorize(&caller).inspect_err(|_| {
+            if let Ok(store) = self.store() {
+                store.note_refused_leader(&caller);
+            }
+        })?;
         store.check_admitted()?;
         let (received, sent) =
             (store.links.traffic.with(caller.from), store.links.traffic.with(caller.from));

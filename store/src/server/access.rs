@@ -102,7 +102,7 @@ impl Access {
         count(&self.store.published.meters.ranges);
         let check = |rights: &Rights<'_>| rights.range(&request.range);
         let run = || self.store.range(request.clone());
-        Ok(self.guard.read(caller, freshness(&request), check, run).await?)
+        Ok(self.guard.read(caller, self.freshness(request.serializable).await?, check, run).await?)
     }
 
     /// Serves a range as a stream. The caller has run [`super::range_stream::check`].
@@ -117,7 +117,7 @@ impl Access {
             let (state, header) = self.store.state_to_read(request.serializable).await?;
             Chunks::of(state, header, request.clone())
         };
-        Ok(self.guard.read(caller, freshness(&request), check, run).await?)
+        Ok(self.guard.read(caller, self.freshness(request.serializable).await?, check, run).await?)
     }
 
     /// Runs a put, a delete or a transaction that writes `bytes`.
@@ -162,7 +162,7 @@ impl Access {
         }
         let check = |rights: &Rights<'_>| rights.txn(&txn);
         let run = || self.store.txn(txn.clone());
-        let freshness = if txn.is_serializable() { Freshness::Local } else { Freshness::Latest };
+        let freshness = self.freshness(txn.is_serializable()).await?;
         Ok(self.guard.read(caller, freshness, check, run).await?)
     }
 
@@ -238,11 +238,16 @@ impl Access {
     pub(super) async fn header(&self) -> Result<Option<pb::ResponseHeader>, Status> {
         Ok(super::convert::header(self.store.status().await?.header))
     }
-}
 
-/// Serializable reads are checked against this member's own state, as they are read.
-fn freshness(request: &RangeRequest) -> Freshness {
-    if request.serializable { Freshness::Local } else { Freshness::Latest }
+    /// Serializable reads are checked against this member's own state, as they are read. After a crash they
+    /// wait until that state is no older than one that was served.
+    async fn freshness(&self, is_serializable: bool) -> Result<Freshness, Status> {
+        if !is_serializable {
+            return Ok(Freshness::Latest);
+        }
+        self.store.regain_served_state().await?;
+        Ok(Freshness::Local)
+    }
 }
 
 /// Bytes of keys and values that a transaction may write; `None` if it only reads.

@@ -93,7 +93,7 @@ async fn open(mut config: store::Config, data_dir: &Path) -> anyhow::Result<Arc<
         return Ok(Embedded::open(config).await?);
     }
     let folder = MemberFolder::new(data_dir);
-    config.data_dir = Some(folder.prepare(&config).await?);
+    folder.prepare(&mut config).await?;
     let store = Embedded::open(config).await?;
     folder.link();
     Ok(store)

@@ -95,8 +95,8 @@ deliberate_bugs! {
     failed_write_back_served: 3,
     older_snapshot_wins: 13,
     slow_link_times_out: 10,
-    blank_member_votes: 1,
-    old_directory_accepted: 1,
+    blank_member_votes: 3,
+    old_directory_accepted: 13,
 }
 
 fn assert_found(bug: &str, first_seed: u64) {

@@ -76,9 +76,6 @@ impl Guard {
     where
         R: Future<Output = Result<T, Error>>,
     {
-        if matches!(freshness, Freshness::Local) {
-            self.store.regain_served_state().await?;
-        }
         if !self.enabled() {
             let answer = run().await;
             if !self.enabled() {
