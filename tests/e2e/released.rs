@@ -317,7 +317,7 @@ fn a_store_of_the_first_release_has_its_keys() {
 
 #[test]
 fn a_killed_store_and_its_snapshots_have_history_leases_and_users() {
-    for name in ["store-b05d2b5", "store-043d426"] {
+    for name in ["store-b05d2b5", "store-043d426", "store-1453bcb"] {
         assert_store(&Fixture::unpack(name));
     }
 }
@@ -332,7 +332,8 @@ fn assert_store(fixture: &Fixture) {
         run(&mut fixture.coracle(&restore), "").ok();
     }
     let script = |text: &str| fixture.script(ports[0], text);
-    for name in ["data", "coracle", "etcd"] {
+    let stopped = Some("stopped").filter(|name| fixture.path(name).exists());
+    for name in ["data", "coracle", "etcd"].into_iter().chain(stopped) {
         let _member = start_single_member(fixture.coracle("store"), &fixture.path(name), ports);
         let reader = "ctl --user=reader:reader-password get";
         assert_eq!(script(&format!("{reader} k1")).ok(), "k1\nround 3\n");
