@@ -59,15 +59,18 @@ pub fn is_ambiguous(class: &StorageClass) -> bool {
     let Some(pattern) = class.parameters.get(PATH_PATTERN) else { return false };
     // Each action, with the text that follows it.
     let actions = pattern.split("{{").skip(1).filter_map(|part| part.split_once("}}"));
-    let mut actions = actions.map(|(action, text)| (action.trim_matches('-').trim(), text));
-    let is_unique = actions.clone().any(|(action, _)| matches!(action, ".PVName" | ".PVC.UID"));
+    let actions: Vec<(&str, &str)> =
+        actions.map(|(action, text)| (action.trim_matches('-').trim(), text)).collect();
+    let is_unique = actions.iter().any(|(action, _)| matches!(*action, ".PVName" | ".PVC.UID"));
     // No namespace has one of these signs in its name.
-    let begins_with_namespace = actions
-        .next()
-        .is_some_and(|(action, text)| action == ".PVC.Namespace" && text.contains(['/', '_', '.']));
-    let is_only_namespace =
-        pattern.matches("{{").count() == 1 && pattern.contains(".PVC.Namespace");
-    !(is_unique || begins_with_namespace || is_only_namespace)
+    let separates = |text: &str| text.contains(['/', '_', '.']);
+    let tells_namespace = match actions[..] {
+        [(".PVC.Namespace", _)] => true,
+        [(".PVC.Namespace", after), ..] if separates(after) => true,
+        [.., (_, before), (".PVC.Namespace", _)] => separates(before),
+        _ => false,
+    };
+    !(is_unique || tells_namespace)
 }
 
 fn is_volume_name(part: &str) -> bool {
@@ -152,6 +155,7 @@ mod tests {
             ("{{ .PVC.Namespace }}", false),
             ("{{ .PVC.Name }}-{{ .PVName }}", false),
             ("{{ .PVC.UID }}", false),
+            ("{{ .PVC.Name }}/{{ .PVC.Namespace }}", false),
             ("{{ .PVC.Namespace }}-{{ .PVC.Name }}", true),
             ("{{ .PVC.Namespace }}{{ .PVC.Name }}/data", true),
             ("{{ .PVC.Name }}-{{ .PVC.Namespace }}/data", true),
