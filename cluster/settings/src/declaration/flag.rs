@@ -74,6 +74,18 @@ impl Declaration {
         ids.copied()
     }
 
+    /// True if one of the two settings excludes the other.
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
+        let excludes = |one: &Self, other: &Self| {
+            one.options.iter().any(|option| match option {
+                FlagOption::ConflictsWith(id) => other.satisfies(id),
+                FlagOption::ConflictsWithAll(ids) => ids.iter().any(|id| other.satisfies(id)),
+                _ => false,
+            })
+        };
+        excludes(self, other) || excludes(other, self)
+    }
+
     /// True if `id` names this setting or one of its groups.
     pub(crate) fn satisfies(&self, id: &str) -> bool {
         self.id == id

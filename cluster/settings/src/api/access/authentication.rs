@@ -21,7 +21,7 @@ use crate::moved::Moved;
 #[setting(scope = EachNode, topic = Access)]
 pub struct AuthenticationOptions {
     /// AuthenticationConfiguration: OpenID Connect providers, and paths for anonymous requests
-    #[arg(long, value_name = "FILE", conflicts_with = "OidcOptions")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["OidcOptions", "oidc_issuer_url"])]
     #[setting(protects)]
     authentication_config: Option<Input>,
     #[command(flatten)]
@@ -80,12 +80,16 @@ struct OidcOptions {
     oidc_username_claim: String,
     /// Prefix of user names, - for none [default: the provider's URL and #, but none for email]
     #[arg(long, value_name = "TEXT", hide_short_help = true)]
+    #[arg(requires = "oidc_issuer_url")]
+    #[setting(protects_unless("-"))]
     oidc_username_prefix: Option<String>,
     /// Claim with the user's groups
     #[arg(long, value_name = "CLAIM", hide_short_help = true)]
     oidc_groups_claim: Option<String>,
     /// Prefix of groups
     #[arg(long, value_name = "TEXT", hide_short_help = true)]
+    #[arg(requires = "oidc_issuer_url")]
+    #[setting(protects)]
     oidc_groups_prefix: Option<String>,
     /// Claim that tokens must have; may be repeated
     #[arg(long, value_name = "CLAIM=VALUE", value_parser = required_claim, hide_short_help = true)]
