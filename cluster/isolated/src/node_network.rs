@@ -96,8 +96,9 @@ async fn claim(
         if let Some(one) =
             needed::configured().iter().find(|one| IpNet::V4(own).contains(&one.address))
         {
-            bail!(
-                "this machine's {one} lies in {own}, and only a new cluster gets other addresses"
+            // Most likely it is a node or a load balancer of this cluster, which needs the route.
+            tracing::warn!(
+                "this machine's {one} lies in {own}, which leads to the nodes; only a new cluster gets other addresses"
             );
         }
         let is_free = !taken.iter().any(|route| overlaps(route, &own)) && uplink.claim(own)?;

@@ -26,19 +26,30 @@ pub async fn addresses(client: &kube::Client, ranges: &[IpNet]) -> Vec<IpAddr> {
             range.contains(&one.address) && !cidr::is_built_in_service(*range, one.address)
         })
     });
+    candidates.truncate(MAX_ADDRESSES);
+    let lookups = candidates.iter().map(|one| is_service(client, one.address));
+    let answers = futures::future::join_all(lookups).await;
     let mut spared = Vec::new();
-    for one in candidates.into_iter().take(MAX_ADDRESSES) {
-        if !is_service(client, one.address).await {
-            tracing::info!("this host's {one} lies in the range of Services, and keeps its route");
-            spared.push(one.address);
+    for (one, is_service) in candidates.iter().zip(answers) {
+        match is_service {
+            Some(true) => continue,
+            Some(false) => tracing::info!(
+                "this host's {one} lies in the range of Services, and keeps its route"
+            ),
+            None => tracing::warn!(
+                "this host's {one} keeps its route, because the API does not tell whether it is a Service; if it is \
+                 one, restart this node"
+            ),
         }
+        spared.push(one.address);
     }
     spared
 }
 
-async fn is_service(client: &kube::Client, address: IpAddr) -> bool {
+/// `None` if the API does not answer.
+async fn is_service(client: &kube::Client, address: IpAddr) -> Option<bool> {
     let services = Api::<Service>::all(client.clone());
     let selector = ListParams::default().fields(&format!("spec.clusterIP={address}"));
     let found = tokio::time::timeout(LOOKUP_TIMEOUT, services.list(&selector)).await;
-    matches!(found, Ok(Ok(list)) if !list.items.is_empty())
+    Some(!found.ok()?.ok()?.items.is_empty())
 }

@@ -73,7 +73,10 @@ impl PodNetwork {
                 && inherited.is_none()
                 && assigned.cluster.is_none()
                 && assigned.own.is_none();
-            let needed = if is_free_choice { needed::all() } else { needed::configured() };
+            let mut needed = if is_free_choice { needed::all() } else { needed::configured() };
+            // The host may use the cluster's own DNS, which listens on the bridge.
+            let bridge = kept.as_ref().map(|kept| network::ipam::gateway(kept.pod_cidr).into());
+            needed.retain(|one| Some(one.address) != bridge);
             Choice(assigned).check_flag(kept.as_ref(), &needed)?;
             routes.extend(needed::ranges(&needed));
         }
