@@ -53,7 +53,9 @@ impl Embedded {
     pub(crate) async fn hash_kv_for_client(&self, revision: i64) -> Result<KvHash, Error> {
         self.check_running()?;
         let last = self.published.compaction_hash.load_full();
-        let Some(last) = last.filter(|last| revision > 0 && last.revision == revision) else {
+        // A snapshot from the leader may have brought a later compaction.
+        let is_kept = revision > 0 && revision >= self.published.state.load().compacted;
+        let Some(last) = last.filter(|last| is_kept && last.revision == revision) else {
             return self.hash_kv(revision).await;
         };
         let header = self.published.header(self.published.state.load().revision);

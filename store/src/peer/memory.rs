@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
-use futures::{StreamExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
 use tokio::sync::watch;
@@ -26,6 +26,8 @@ struct Members {
     members: HashMap<String, PeerHandler>,
     /// URLs of partitioned members.
     cut: BTreeSet<String>,
+    /// The round trips of appends to distant members, by URL.
+    distant: HashMap<String, Duration>,
     /// Counts partitions, so that open calls break.
     cuts: watch::Sender<u64>,
     counts: Counts,
@@ -113,6 +115,11 @@ impl Memory {
         members.cuts.send_modify(|cuts| *cuts += 1);
     }
 
+    /// Delays the answers of the member at `url` on new streams of appends.
+    pub fn move_away(&self, url: &str, round_trip: Duration) {
+        self.lock().distant.insert(url.to_owned(), round_trip);
+    }
+
     /// Ends the partition of the member at `url`.
     pub fn heal(&self, url: &str) {
         self.lock().cut.remove(url);
@@ -197,7 +204,17 @@ impl Peer for MemoryPeer {
         let requests = requests.take_until(self.broken());
         let requests = requests.map(move |request| there.lock().pass_request(request));
         let requests = requests.map(Ok).boxed();
-        let responses = self.connect().await?.append(caller, requests)?;
+        let mut responses = self.connect().await?.append(caller, requests)?;
+        let round_trip =
+            self.to.iter().find_map(|url| self.memory.lock().distant.get(url).copied());
+        if let Some(round_trip) = round_trip {
+            // As on a real line, a request that has left arrives although the caller gives up.
+            let (sender, answers) = futures::channel::mpsc::unbounded();
+            tokio::spawn(responses.map(Ok).forward(sender));
+            tokio::time::sleep(round_trip).await;
+            let delay = move |answer| tokio::time::sleep(round_trip).map(|()| answer);
+            responses = answers.then(delay).boxed();
+        }
         let responses = responses.map_ok(move |response| back.lock().pass_response(response));
         let end = futures::stream::once(async { Err(Status::unavailable("the line broke")) });
         Ok(responses.take_until(self.broken()).chain(end).boxed())

@@ -84,6 +84,7 @@ impl RaftNetworkFactory<TypeConfig> for Cluster {
             replacement: Arc::clone(&self.replacement),
             sends_entries: true,
             session: None,
+            awaits_heartbeat: false,
         }
     }
 
@@ -104,6 +105,9 @@ pub struct Client {
     replacement: Arc<Replacement>,
     sends_entries: bool,
     session: Option<Session>,
+    /// True while the last heartbeat has no answer. openraft drops a call that takes longer than
+    /// the interval, so only the next one can count it as failed.
+    awaits_heartbeat: bool,
 }
 
 /// An idle append stream, kept between calls.
@@ -117,13 +121,12 @@ impl Client {
     /// The error of a failed call, which openraft retries after a pause.
     fn failure(&self, status: &Status) -> Failure {
         self.links.check_refusal(status);
-        self.note_failure(status);
+        self.links.note_failure(self.target, status);
         RPCError::Unreachable(Unreachable::new(status))
     }
 
-    fn note_failure(&self, status: &Status) {
-        self.links.note_failure(self.target, status);
-        if !self.sends_entries {
+    fn begin_heartbeat(&mut self) {
+        if std::mem::replace(&mut self.awaits_heartbeat, true) {
             crate::meters::count(&self.links.traffic.with(self.target).heartbeat_failures);
         }
     }
@@ -133,7 +136,7 @@ impl Client {
             self.links.to(self.target, &self.urls).peer.replace_bulk();
         }
         let silent = format!("no answer within {:?}", self.timeout);
-        self.note_failure(&Status::deadline_exceeded(silent));
+        self.links.note_failure(self.target, &Status::deadline_exceeded(silent));
         RPCError::Timeout(Timeout {
             action,
             id: self.me,
@@ -237,7 +240,9 @@ where
                     self.sent.pop_front();
                     self.answered = Some(Instant::now());
                     self.takes_notices = matches!(&response, Some(Ok(last)) if last.takes_notices);
-                    return Some(self.client.outcome(response));
+                    let outcome = self.client.outcome(response);
+                    self.client.awaits_heartbeat &= outcome.is_err();
+                    return Some(outcome);
                 }
                 request = self.input.next(), if !self.ended && has_room => {
                     match request {
@@ -307,25 +312,36 @@ impl RaftNetworkV2<TypeConfig> for Client {
 
     fn stream_append<'s, S>(
         &'s mut self,
-        input: S,
+        mut input: S,
         _option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, Failure>>, Failure>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
+            if !self.sends_entries {
+                self.begin_heartbeat();
+            }
+            let mut sent = VecDeque::new();
             // A restart of the member ends the stream.
             let kept = self.session.take().filter(|session| !session.requests.is_closed());
             let session = match kept {
                 Some(session) => session,
-                None => self.open(None).await?,
+                None if self.sends_entries => self.open(None).await?,
+                // If the round trip is longer than the interval, the call is dropped before the
+                // stream is open. A heartbeat that waited for that would never leave.
+                None => {
+                    let heartbeat = input.next().await.map(wire::put_append);
+                    sent.extend(heartbeat.as_ref().map(|it| (Instant::now(), it.encoded_len())));
+                    self.open(heartbeat).await?
+                }
             };
             let exchange = Exchange {
                 client: self,
                 session,
                 input,
                 ended: false,
-                sent: VecDeque::new(),
+                sent,
                 answered: None,
                 takes_notices: false,
             };

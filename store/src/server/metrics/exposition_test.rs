@@ -201,6 +201,28 @@ async fn the_last_member_tells_that_it_has_lost_the_others() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_follower_further_away_than_a_heartbeat_interval_keeps_its_leader() {
+    let mut cluster = TestCluster::in_memory(3).await;
+    let (leader, distant) = (cluster.leader().await, cluster.follower().await);
+    let timing = cluster.members[distant].config.cluster.clone();
+    let Transport::Memory(memory) = &cluster.wires else { unreachable!("it is in memory") };
+    memory.move_away(&cluster.members[distant].url, 2 * timing.heartbeat_interval);
+    // Its restart ends the streams that are open.
+    cluster.stop(distant).await;
+    cluster.open(distant).await.expect("it starts again");
+    let has_leader = || sum(cluster.store(distant), "etcd_server_has_leader") == 1.0;
+    until("it has a leader", has_leader).await;
+    let failures = || sum(cluster.store(leader), "etcd_server_heartbeat_send_failures_total");
+    let before = failures();
+    for _ in 0..10 {
+        tokio::time::sleep(timing.election_timeout).await;
+        assert!(has_leader());
+    }
+    assert!(failures() > before, "late heartbeats count");
+    cluster.stop_all().await;
+}
+
 #[tokio::test]
 async fn applies_count_as_slow_above_their_limit() {
     for (limit, is_slow) in [(Duration::ZERO, true), (Duration::MAX, false)] {
