@@ -21,6 +21,8 @@ use crate::{choice, data_dir, systemd, wait};
 pub const DETACHED_VARIABLE: &str = "CORACLE_DETACHED";
 /// Time for a cluster to stop, the default grace periods of its pods included.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
+/// Time for the threads of a killed process to end.
+const DEATH_TIMEOUT: Duration = Duration::from_secs(5);
 /// The end of a log that an error quotes.
 const TAIL_BYTES: u64 = 4096;
 const TAIL_LINES: usize = 5;
@@ -143,6 +145,12 @@ pub fn find(data_dir: &Path) -> anyhow::Result<Option<u32>> {
     let mut open = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
     if open.any(|descriptor| identity(descriptor.path()) == lock) {
         return Ok(Some(pid));
+    }
+    // A killed process loses its command line and its descriptors before its last thread releases the lock.
+    if fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.is_empty()) {
+        let is_released = &mut || Ok(data_dir::holder(data_dir) != Some(pid));
+        // If it is not, the pid is a container's, and a kernel thread's here.
+        wait::until("the release of the lock", DEATH_TIMEOUT, is_released).ok();
     }
     ensure!(
         data_dir::holder(data_dir).is_none(),
