@@ -95,7 +95,7 @@ async fn put_when_there_is_room(store: &Remote) {
 
 /// Waits until the member has named its full disk.
 fn wait_disk_full(member: &Process, hosts: &Hosts) {
-    let line = format!("the disk of {} is full", hosts.data('a').display());
+    let line = format!("the disk of {}/member/coracle is full", hosts.data('a').display());
     until("the report of the full disk", || member.log().contains(&line).then_some(()));
 }
 

@@ -146,7 +146,7 @@ mod tests {
             (none, none, Some("lb.test"), none, none),
             (none, other, none, none, none),
             (Some("coracle"), other, none, none, Some("--ingress")),
-            (Some("kong"), none, none, Some("IngressClass \"kong\""), Some("--ingress and")),
+            (Some("kong"), none, none, Some("IngressClass \"kong\""), Some("--ingress`) and")),
             (Some("nginx"), none, none, none, Some("is off")),
             (Some("nginx"), other, none, none, none),
             (Some("nginx"), Some(CONTROLLER), none, none, Some("is off")),

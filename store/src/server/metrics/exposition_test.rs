@@ -208,9 +208,10 @@ async fn a_follower_further_away_than_a_heartbeat_interval_keeps_its_leader() {
     let timing = cluster.members[distant].config.cluster.clone();
     let Transport::Memory(memory) = &cluster.wires else { unreachable!("it is in memory") };
     memory.move_away(&cluster.members[distant].url, 2 * timing.heartbeat_interval);
-    // Its restart ends the streams that are open.
-    cluster.stop(distant).await;
-    cluster.open(distant).await.expect("it starts again");
+    // This ends the streams that are open.
+    memory.cut(&cluster.members[distant].url);
+    tokio::time::sleep(2 * timing.heartbeat_interval).await;
+    memory.heal(&cluster.members[distant].url);
     let has_leader = || sum(cluster.store(distant), "etcd_server_has_leader") == 1.0;
     until("it has a leader", has_leader).await;
     let failures = || sum(cluster.store(leader), "etcd_server_heartbeat_send_failures_total");

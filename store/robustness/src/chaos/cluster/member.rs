@@ -120,6 +120,11 @@ impl Member {
         // Keeps the terminal's signals away from members.
         command.process_group(0);
         let failed = |source| self.failed("start", source);
+        if !start.fsync {
+            // By this file the member would notice a lost log and refuse to start. The checkers are to notice it.
+            let notes = self.volume.data().join("member/coracle/directories.json");
+            base::file::remove(&notes, base::file::Survives::ProcessCrash).map_err(failed)?;
+        }
         start.network.namespace(self.slot).enter(&mut command).map_err(failed)?;
         // SAFETY: prctl is a plain system call.
         unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGKILL)?)) };
