@@ -44,14 +44,14 @@ enum Step {
 pub(super) async fn join(config: &Config, network: &dyn Network) -> Result<Identity, OpenError> {
     let refused = |reason| OpenError::Cluster { reason };
     let mut reports = gather(config, network).await.map_err(refused)?;
-    let mut is_replacing = false;
+    let mut replacing = None;
     let mut next_notice = Instant::now();
     loop {
-        let (lost, leader) = match decide(config, &reports, is_replacing).map_err(refused)? {
+        let (lost, leader) = match decide(config, &reports, replacing).map_err(refused)? {
             Step::Join(identity) => return Ok(identity),
             Step::Replace { lost, leader } => (lost, leader),
         };
-        is_replacing = true;
+        replacing = Some(lost.member_id);
         if Instant::now() >= next_notice {
             next_notice = Instant::now() + WAITING_NOTICE;
             tracing::warn!(
@@ -96,8 +96,9 @@ async fn gather(config: &Config, network: &dyn Network) -> Result<Vec<Report>, S
     Ok(reports)
 }
 
-/// `is_replacing` waives the comparison with `--initial-cluster`, which may be as old as the lost member.
-fn decide(config: &Config, reports: &[Report], is_replacing: bool) -> Result<Step, String> {
+/// `replacing` is the member that earlier reports have shown to be lost, which these may not know. It also waives the
+/// comparison with `--initial-cluster`, which may be as old as that member.
+fn decide(config: &Config, reports: &[Report], replacing: Option<u64>) -> Result<Step, String> {
     let leader_of =
         |report: &Report| report.answer.standing.as_ref().map(|standing| standing.leader);
     let newest = reports.iter().max_by_key(|report| {
@@ -108,7 +109,8 @@ fn decide(config: &Config, reports: &[Report], is_replacing: bool) -> Result<Ste
     let (cluster_id, members) = (newest.answer.cluster_id, &newest.answer.members);
     let has_run = |member: &pb::KnownMember| {
         let mut ours = reports.iter().filter(|report| report.answer.cluster_id == cluster_id);
-        ours.any(|report| report.has_seen_run(member.id, Published::Name))
+        (replacing == Some(member.id)
+            || ours.any(|report| report.has_seen_run(member.id, Published::Name)))
             && !failpoint!(BlankMemberVotes)
     };
     let initial = &config.cluster.initial;
@@ -129,7 +131,7 @@ fn decide(config: &Config, reports: &[Report], is_replacing: bool) -> Result<Ste
     }
     let wrong =
         |reason: String| Err(format!("error validating peerURLs {}: {reason}", shown(members)));
-    if !is_replacing {
+    if replacing.is_none() {
         if members.iter().map(|member| &member.peer_urls).collect_set().len() != initial.len() {
             return wrong("member count is unequal".into());
         }
@@ -202,6 +204,16 @@ mod tests {
 
     /// The step of member `b`, if member 1 at `a` reports members with these ids, URLs and names.
     fn step(members: &[(u64, &str, &str)], leader: Option<u64>) -> Result<Step, String> {
+        step_while(None, members.len(), members, leader)
+    }
+
+    /// The same during a replacement, if the reporter's log has only the first `logged` members.
+    fn step_while(
+        replacing: Option<u64>,
+        logged: usize,
+        members: &[(u64, &str, &str)],
+        leader: Option<u64>,
+    ) -> Result<Step, String> {
         let known = |(id, url, name): &(u64, &str, &str)| pb::KnownMember {
             id: *id,
             name: (*name).to_owned(),
@@ -211,7 +223,7 @@ mod tests {
         let members: Vec<_> = members.iter().map(known).collect();
         let standing = leader.map(|leader| pb::Standing {
             leader,
-            logged: members.clone(),
+            logged: members[..logged].to_vec(),
             ..Default::default()
         });
         let answer = pb::MembersAnswer { cluster_id: 9, members, standing, storage_version: 0 };
@@ -219,7 +231,7 @@ mod tests {
         let initial =
             |name: &str| InitialMember { name: name.into(), peer_urls: vec![name.into()] };
         config.cluster.initial = vec![initial("a"), initial("b")];
-        decide(&config, &[Report { urls: vec!["a".into()], answer }], false)
+        decide(&config, &[Report { urls: vec!["a".into()], answer }], replacing)
     }
 
     #[test]
@@ -244,6 +256,10 @@ mod tests {
         for leader in [0, 2] {
             assert_eq!(step(&members, Some(leader)), Ok(Step::Replace { lost, leader: None }));
         }
+        // The leader has crashed in the replacement, and the one that answers has not applied it, or lags.
+        let waits = Ok(Step::Replace { lost, leader: None });
+        assert_eq!(step_while(None, 1, &members[..2], Some(0)), waits);
+        assert_eq!(step_while(Some(2), 2, &[(1, "a", "a"), (2, "b", "")], Some(0)), waits);
         assert!(step(&members, None).is_err_and(|text| text.contains("`member remove 2`")));
     }
 }

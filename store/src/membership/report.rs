@@ -75,8 +75,10 @@ impl Report {
 
     /// True if the reporter knows that the member `id` has had a log.
     pub fn has_seen_run(&self, id: u64, published: Published) -> bool {
+        // Its removal may be logged and not yet applied.
+        let mut members = self.logged().iter().chain(&self.answer.members);
         self.directory_of(id).is_some()
-            || self.logged().iter().any(|member| member.id == id && published.shows_in(member))
+            || members.any(|member| member.id == id && published.shows_in(member))
     }
 }
 
