@@ -76,7 +76,7 @@ fn a_server_without_a_quorum_marks_its_backup_and_a_stopped_one_defers_to_a_quor
         test -s s3/store/sled/summary
         coracle backup --data-dir s3 file 2>stopped && exit 1
         kill -STOP ${pids[2]}
-        CORACLE_EXIT_WITH_CAUSE=1 coracle ctl member list --cluster-dir s1 || echo $? >code
+        CORACLE_EXIT_WITH_CAUSE=1 coracle ctl member list --command-timeout 2m --cluster-dir s1 || echo $? >code
         coracle ctl snapshot save --cluster-dir s1 unconfirmed
         kill -9 ${pids[2]}
         coracle backup --data-dir s1 file >alone");
