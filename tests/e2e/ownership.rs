@@ -217,6 +217,12 @@ fn the_copy_of_a_running_cluster_runs_its_own_pods() {
         cp -a clusters/first clusters/fourth");
     shell.ok("coracle down --cluster second; coracle start second");
     eventually("the copy's pod", || shell.run("kubectl exec web -- rm /d/file").succeeded());
+    // Until its kubelet reports, the copy's Node has the original's port.
+    let stale = r#"{"status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": 10250}}}}"#;
+    shell.ok(&format!(
+        "kubectl patch $(kubectl get nodes -o name) --subresource status -p '{stale}'
+        kubectl exec web -- rm -f /d/file /mark"
+    ));
     shell.ok("coracle down --cluster second; coracle rm second");
     assert_eq!(traces(), before);
     shell.ok(&format!("{in_original} cat /d/file /mark"));

@@ -14,11 +14,18 @@ const DEFAULT_KUBELET_PORT: u16 = 10250;
 
 static OWN_NODE: OnceLock<String> = OnceLock::new();
 static OWN_PODS: OnceLock<ipnet::IpNet> = OnceLock::new();
+static OWN_PORT: OnceLock<u16> = OnceLock::new();
 
 /// Keeps this process from dialling the kubelets of other hosts than that of `own_node`. Those of a cluster's original
 /// accept the certificate of its copy, and would run the copy's `exec` in their pods.
 pub fn confine_kubelets(own_node: &str) {
     let _ = OWN_NODE.set(own_node.to_owned());
+}
+
+/// Completes [`confine_kubelets`] on this host, whose kubelets are then dialled at `port` alone. Until a copy's kubelet
+/// has reported, its Node has the port of the original's.
+pub fn pin_kubelet_port(port: u16) {
+    let _ = OWN_PORT.set(port);
 }
 
 /// Exempts the further nodes, whose addresses are in `pods`, from [`confine_kubelets`]. A copy's Nodes cannot tell
@@ -61,16 +68,14 @@ impl KubeletClient {
             names.reverse();
         }
         let tunnels = self.tunnels.of(name);
-        if OWN_NODE.get().is_some_and(|own| own != name)
-            && !is_further_node
-            && tunnels.is_empty()
-            && !is_local(&host)
-        {
+        let is_confined = !is_further_node && tunnels.is_empty();
+        if is_confined && OWN_NODE.get().is_some_and(|own| own != name) && !is_local(&host) {
             return Err(Status::unavailable(
                 "this cluster is a copy, and the node may be its original's; use that cluster, or start the copy with \
                  that cluster's --secure-port to take its place",
             ));
         }
+        let port = OWN_PORT.get().copied().filter(|_| is_confined).unwrap_or(port);
         let [server_name, other] = names;
         let tls = Some(Tls { config: tls.current(), server_name, other_name: Some(other) });
         Ok(Destination { host, port, tls, tunnels })

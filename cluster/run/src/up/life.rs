@@ -150,10 +150,11 @@ impl Life<'_> {
         let Self { role, supervisor, options, data_dir, .. } = *self;
         let copy = CopyPorts::read(options, data_dir.path());
         copy_guard::check(&copy, options, data_dir.path(), Placement::Machine)?;
+        let mut listeners = Listeners::bind(options, &copy).await?;
         if copy.is_beside_original() {
             apiserver::confine_kubelets(&options.host.name);
+            apiserver::pin_kubelet_port(listeners.kubelet.local_addr()?.port());
         }
-        let mut listeners = Listeners::bind(options, &copy).await?;
         let mut services =
             Services::bind(options, &copy, &data_dir.runtime(), supervisor.stage()).await?;
         let registry = LocalRegistry::start(
