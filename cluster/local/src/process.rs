@@ -21,8 +21,6 @@ use crate::{choice, data_dir, systemd, wait};
 pub const DETACHED_VARIABLE: &str = "CORACLE_DETACHED";
 /// Time for a cluster to stop, the default grace periods of its pods included.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
-/// Time for the threads of a killed process to end.
-const DEATH_TIMEOUT: Duration = Duration::from_secs(5);
 /// The end of a log that an error quotes.
 const TAIL_BYTES: u64 = 4096;
 const TAIL_LINES: usize = 5;
@@ -146,12 +144,6 @@ pub fn find(data_dir: &Path) -> anyhow::Result<Option<u32>> {
     if open.any(|descriptor| identity(descriptor.path()) == lock) {
         return Ok(Some(pid));
     }
-    // A killed process loses its command line and its descriptors before its last thread releases the lock.
-    if fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.is_empty()) {
-        let is_released = &mut || Ok(data_dir::holder(data_dir) != Some(pid));
-        // If it is not, the pid is a container's, and a kernel thread's here.
-        wait::until("the release of the lock", DEATH_TIMEOUT, is_released).ok();
-    }
     ensure!(
         data_dir::holder(data_dir).is_none(),
         "{} is in use by another user or a container; run the command there",
@@ -184,6 +176,17 @@ fn has_ended(pid: u32) -> bool {
     let is_zombie =
         |status: String| status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n");
     fs::read_to_string(format!("/proc/{pid}/status")).ok().is_none_or(is_zombie)
+}
+
+/// True if a process has been killed or is exiting. Its last thread may still hold its locks.
+pub(crate) fn is_dying(pid: u32) -> bool {
+    let Ok(status) = fs::read_to_string(format!("/proc/{pid}/status")) else { return false };
+    let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+    let pending = field("ShdPnd:").and_then(|mask| u64::from_str_radix(mask, 16).ok());
+    let is_killed = pending.is_some_and(|mask| mask & (1 << (Signal::SIGKILL as u32 - 1)) != 0);
+    // The pid of a container's process may be a kernel thread's here, which has no memory either.
+    let is_kernel_thread = matches!(field("PPid:"), Some("0" | "2"));
+    is_killed || (field("VmSize:").is_none() && !is_kernel_thread)
 }
 
 /// Ends the pods that have outlived the process of a data directory, with their hooks and grace periods.
@@ -230,6 +233,17 @@ mod tests {
         let parent = std::thread::spawn(|| tie(Command::new("sleep").arg("60")).spawn());
         let mut child = parent.join().expect("a thread").expect("a child");
         assert_eq!(child.wait().expect("a status").signal(), Some(Signal::SIGKILL as i32));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_process_is_dying_from_the_moment_of_its_kill() {
+        let mut child = Command::new("sleep").arg("60").spawn().expect("a child");
+        assert!(!is_dying(std::process::id()));
+        child.kill().expect("it runs");
+        assert!(is_dying(child.id()));
+        child.wait().expect("a status");
+        assert!(!is_dying(child.id()));
     }
 
     #[test]

@@ -9,6 +9,7 @@ pub mod volumes;
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde::Deserialize;
@@ -17,6 +18,7 @@ pub use self::claim::*;
 pub use self::layout::{Entry, InBackup, OnRemoval, is_own, matches};
 pub use self::origin::{is_copy, original};
 use crate::files::{self, cannot};
+use crate::{process, wait};
 
 /// The default for root, and so for services.
 pub const OF_ROOT: &str = "/var/lib/coracle";
@@ -100,8 +102,22 @@ pub fn node_name(path: &Path) -> Option<String> {
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
-/// The pid of the cluster's process, if it runs.
+/// The pid of the cluster's process, if it runs. The end of one that is dying is awaited.
 pub fn holder(path: &Path) -> Option<u32> {
+    /// Time for the threads of a killed process to end.
+    const DEATH_TIMEOUT: Duration = Duration::from_secs(5);
+
+    let mut pid = None;
+    let is_settled = &mut || {
+        pid = lock_owner(path);
+        Ok(!pid.is_some_and(process::is_dying))
+    };
+    // A process that takes longer still has the directory.
+    wait::until("the release of the lock", DEATH_TIMEOUT, is_settled).ok();
+    pid
+}
+
+fn lock_owner(path: &Path) -> Option<u32> {
     let lock = File::open(path.join(LOCK)).ok()?;
     let Err(TryLockError::WouldBlock) = lock.try_lock_shared() else { return None };
     std::io::read_to_string(lock).ok()?.trim().parse().ok()
