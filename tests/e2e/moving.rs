@@ -347,3 +347,30 @@ fn servers_with_copied_authorities_share_an_etcd_and_a_reset_takes_the_node_alon
     assert!(!has(&shell, "node/m2") && has(&shell, "node/m1"));
     shell.ok("coracle reset -f; kill $(cat etcd.pid)");
 }
+
+#[test]
+fn a_backup_passes_over_a_member_of_an_external_store_that_is_cut_off() {
+    let shell = Shell::new().with_data_dir("data");
+    let url = |port: u16| format!("http://127.0.0.1:{port}");
+    let (alone, healthy) = (url(3379), url(4379));
+    let store = |name: &str, port: u16, flags: &str| {
+        let (client, peer) = (url(port), url(port + 1));
+        shell.ok(&format!(
+            "coracle store --name {name} --data-dir {name} --listen-client-urls {client} --advertise-client-urls {client} \
+                --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} {flags} >{name}.log 2>&1 & echo $! >{name}.pid"
+        ));
+    };
+    store("healthy", 4379, "");
+    start(&shell, &format!("--runtime none --etcd-servers {alone},{healthy}"));
+    shell.ok("kubectl --kubeconfig data/admin.kubeconfig create configmap latest");
+    // A store of its own, which has none of these writes, stands for a member that is far behind.
+    let pair = format!("--initial-cluster alone={},lost={}", url(3380), url(5380));
+    store("alone", 3379, &pair);
+    store("lost", 5379, &pair);
+    eventually("the pair", || {
+        shell.run(&format!("CORACLE_DATA_DIR= coracle ctl --endpoints {alone} put a b")).succeeded()
+    });
+    shell.ok("kill -9 $(cat lost.pid)");
+    shell.ok("coracle backup all.tar.gz; coracle down; kill $(cat alone.pid healthy.pid)");
+    shell.ok("tar -xzOf all.tar.gz | grep -ac configmaps/default/latest");
+}

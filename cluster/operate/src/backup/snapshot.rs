@@ -1,5 +1,6 @@
 //! A snapshot of the store of a data directory, and whether it is known to have all of the cluster's writes.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -14,8 +15,10 @@ use super::member::{self, StoreCopy};
 
 /// Patience with the cluster's own store, which is known to be there, and may get no processor for long.
 const OWN_TIMEOUTS: [&str; 2] = ["--dial-timeout=2m", "--keepalive-timeout=2m"];
+const OWN_CONFIRMATION: &str = "--command-timeout=2m";
 /// A member of an external etcd may be gone, and the next one is worth a try.
 const ETCD_TIMEOUTS: [&str; 2] = ["--dial-timeout=20s", "--keepalive-timeout=2m"];
+const ETCD_CONFIRMATION: &str = "--command-timeout=20s";
 /// A server may restart meanwhile, or drop a connection that it has kept waiting.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 /// Time between the looks at the peers of a server that is not ready.
@@ -135,17 +138,6 @@ fn save_running(
     file: &Path,
     format: SnapshotFormat,
 ) -> anyhow::Result<()> {
-    let ctl = |arguments: &[&str]| {
-        let mut ctl = process::coracle(&process::own_binary(), arguments);
-        // They may name another cluster than the one of an external etcd.
-        ctl.env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
-        ctl
-    };
-    let save = || {
-        let mut save = ctl(&["ctl", "snapshot", "save"]);
-        save.arg(file);
-        save
-    };
     let etcd = match crate::instance::record(path) {
         // Its own store is reached without the settings.
         Err(_) if path.join(data_dir::STORE).exists() => None,
@@ -157,31 +149,45 @@ fn save_running(
             SnapshotFormat::Coracle => "--format=coracle",
             SnapshotFormat::Etcd => "--format=etcd",
         };
-        // A member without a quorum gives a snapshot too. It lists its members only once it has all writes.
-        let mut confirm = ctl(&["ctl", "member", "list", "--command-timeout=2m"]);
-        process::output_with_cause(confirm.args(OWN_TIMEOUTS).arg("--cluster-dir").arg(path))?;
-        return process::output_with_cause(
-            save().args(OWN_TIMEOUTS).args([format, "--cluster-dir"]).arg(path),
-        )
-        .map(drop);
+        let mut member: Vec<OsString> = OWN_TIMEOUTS.map(OsString::from).into();
+        member.extend(["--cluster-dir".into(), path.into()]);
+        return save_confirmed(&member, OWN_CONFIRMATION, file, Some(format));
     };
     let mut failures = Vec::new();
     for server in &etcd.etcd_servers {
-        let mut ctl = save();
-        ctl.args(["--endpoints", server]).args(ETCD_TIMEOUTS);
+        let mut member: Vec<OsString> = ETCD_TIMEOUTS.map(OsString::from).into();
+        member.extend(["--endpoints".into(), server.into()]);
         for (flag, file) in [
-            ("cacert", &etcd.etcd_cafile),
-            ("cert", &etcd.etcd_certfile),
-            ("key", &etcd.etcd_keyfile),
+            ("--cacert", &etcd.etcd_cafile),
+            ("--cert", &etcd.etcd_certfile),
+            ("--key", &etcd.etcd_keyfile),
         ] {
-            ctl.args(file.as_ref().map(|file| format!("--{flag}={}", file.display())));
+            member.extend(file.iter().flat_map(|file| [flag.into(), file.as_os_str().to_owned()]));
         }
-        match process::output(&mut ctl) {
-            Ok(_) => return Ok(()),
+        match save_confirmed(&member, ETCD_CONFIRMATION, file, None) {
+            Ok(()) => return Ok(()),
             Err(error) => failures.push(format!("{server}: {error}")),
         }
     }
     bail!("{}", failures.join("; "))
+}
+
+/// Saves the state of the member that these flags of `ctl` reach, once a quorum has confirmed that it has all writes.
+/// A member that is cut off gives a snapshot too, but it lists no members.
+fn save_confirmed(
+    member: &[OsString],
+    confirmation_timeout: &str,
+    file: &Path,
+    format: Option<&str>,
+) -> anyhow::Result<()> {
+    let ctl = |arguments: &[&str]| {
+        let mut ctl = process::coracle(&process::own_binary(), arguments);
+        // They may name another cluster than the one of an external etcd.
+        ctl.args(member).env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
+        ctl
+    };
+    process::output_with_cause(&mut ctl(&["ctl", "member", "list", confirmation_timeout]))?;
+    process::output_with_cause(ctl(&["ctl", "snapshot", "save"]).arg(file).args(format)).map(drop)
 }
 
 /// Reads the files of a member that is stopped or has no quorum.
