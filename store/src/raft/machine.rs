@@ -183,14 +183,15 @@ impl StateMachine {
 
     /// Publishes a state that was replaced by a snapshot.
     fn publish_all(&mut self) {
+        // The new state may contain forwarded proposals or not: they were not applied here. This comes first, because
+        // a proposal that still waits when a later term is published takes itself for lost, and is sent again.
+        self.published.waiters.abandon();
         #[cfg(feature = "simulation")]
         self.tell_applied(None);
         self.publish(&mut Pending::default());
         let state = self.machine.state();
         self.published.hub.reset(state.revision);
         self.published.lessor.reset(state);
-        // The new state may contain forwarded proposals or not: they were not applied here.
-        self.published.waiters.abandon();
     }
 
     /// Frees up to `limit` compacted revisions and publishes the state without them. Returns true
