@@ -11,7 +11,9 @@
 //! operators need not do anything: `defrag` does it earlier, and leaves nothing over.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
+use futures::future::OptionFuture;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -34,18 +36,22 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     let mut snapshots = store.raft.watch_snapshot_progress();
     let weak = Arc::downgrade(store);
     let stop = stop.clone();
+    let clock = Arc::clone(&store.config.clock);
     store.note_snapshot();
     spawn_tracked(tasks, async move {
+        let mut hold = None;
         loop {
+            let end_of_hold = hold.take().map(|left| timer::sleep(&*clock, left));
             tokio::select! {
                 () = stop.cancelled() => return,
+                Some(()) = OptionFuture::from(end_of_hold) => {}
                 () = published.space.changed.notified() => {}
                 changed = snapshots.changed() => if changed.is_err() { return },
             }
             tokio::select! {
                 () = stop.cancelled() => return,
                 outcome = reclaim(&weak) => match outcome {
-                    Ok(()) => {}
+                    Ok(left) => hold = left,
                     Err(Error::Stopped | Error::Fatal { .. }) => return,
                     // Retried with the next change, or by the next leader.
                     Err(error) => tracing::warn!(%error, "space is not given back yet"),
@@ -55,8 +61,9 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     });
 }
 
-async fn reclaim(store: &Weak<Embedded>) -> Result<(), Error> {
-    let Some(store) = store.upgrade() else { return Ok(()) };
+/// Returns the time after which to look again, if this member's alarm is too young to be cleared.
+async fn reclaim(store: &Weak<Embedded>) -> Result<Option<Duration>, Error> {
+    let Some(store) = store.upgrade() else { return Ok(None) };
     store.note_snapshot();
     while store.sweep_step().await? {
         tokio::task::yield_now().await;
@@ -143,17 +150,15 @@ impl Embedded {
         triggered.map_err(|fatal| Error::Fatal { reason: fatal.to_string() })
     }
 
-    /// Waits until this member's alarm has lasted its minimum. Returns false if it has already.
-    async fn hold_alarm(&self) -> bool {
-        let Some(raised_at) = *self.published.space.raised_at.lock().await else { return false };
+    /// The time until this member's alarm has lasted its minimum, unless it has already.
+    async fn alarm_hold(&self) -> Option<Duration> {
+        let raised_at = (*self.published.space.raised_at.lock().await)?;
         let end = raised_at.saturating_add(self.config.maintenance.min_alarm_duration);
-        let left = end.saturating_since(self.config.clock.now());
-        timer::sleep(&*self.config.clock, left).await;
-        !left.is_zero()
+        Some(end.saturating_since(self.config.clock.now())).filter(|left| !left.is_zero())
     }
 
-    /// Clears the NOSPACE alarms that no longer apply.
-    async fn clear_no_space(&self) -> Result<(), Error> {
+    /// Clears the NOSPACE alarms that no longer apply. Returns [`Self::alarm_hold`] if that keeps one.
+    async fn clear_no_space(&self) -> Result<Option<Duration>, Error> {
         let state = self.published.state.load_full();
         let leads = self.is_leader();
         let membership = self.published.membership.load_full();
@@ -163,15 +168,15 @@ impl Embedded {
         let space = &self.published.space;
         let was_full = space.was_full() && !space.is_disk_full();
         for alarm in quota::to_clear(&state.side.alarms, me, quota, used, was_full, gone) {
-            if alarm.member_id == me && self.hold_alarm().await {
-                // There may be less space by now.
-                space.changed.notify_one();
-                return Ok(());
+            if alarm.member_id == me
+                && let Some(left) = self.alarm_hold().await
+            {
+                return Ok(Some(left));
             }
             tracing::info!(used, quota, member = alarm.member_id, "there is space again");
             self.propose(Command::Alarm { raise: false, alarm }).await?;
         }
-        Ok(())
+        Ok(None)
     }
 }
 

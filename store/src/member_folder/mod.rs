@@ -160,7 +160,7 @@ impl MemberFolder {
             }
             (Err(RestoreError::UnderWay { .. } | RestoreError::NotEmpty { .. }), _)
             | (Err(_), None) => {}
-            // What stays is taken for empty.
+            // A directory that cannot be removed is taken for empty.
             (Err(_), Some(created)) => drop(std::fs::remove_dir_all(created)),
         }
         restored

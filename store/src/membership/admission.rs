@@ -1,4 +1,4 @@
-//! Whether a member belongs to its cluster, as a pure function of the other members' reports.
+//! Decides from the other members' reports if a member belongs to its cluster. The decision is a pure function.
 //!
 //! A *blank* member has no leader's entry: it is new, restored, or has lost its disk, and cannot tell which.
 //! If it had lost its disk, its vote could elect a member that lacks acknowledged writes. So it takes no part

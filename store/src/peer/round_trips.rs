@@ -1,8 +1,7 @@
 //! The round trips to a member, for `etcd_network_peer_round_trip_time_seconds`.
 //!
-//! openraft abandons a heartbeat after one interval, which is less than the 150 ms at which etcd's alert begins. The
-//! heartbeat's stream goes with it, and on a slow link the opening of the next stream is abandoned too. So a task waits
-//! for the late answer to either, or no slow round trip would ever be measured.
+//! A call that times out takes its stream along, also one that is still opening. So a task waits for the late answer,
+//! or the slowest round trips would never be measured.
 
 use std::collections::VecDeque;
 use std::pin::Pin;

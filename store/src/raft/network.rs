@@ -84,7 +84,7 @@ impl RaftNetworkFactory<TypeConfig> for Cluster {
             replacement: Arc::clone(&self.replacement),
             sends_entries: true,
             session: None,
-            awaits_heartbeat: false,
+            heartbeat_due: None,
         }
     }
 
@@ -105,9 +105,9 @@ pub struct Client {
     replacement: Arc<Replacement>,
     sends_entries: bool,
     session: Option<Session>,
-    /// True while the last heartbeat has no answer. openraft drops a call that takes longer than
-    /// the interval, so only the next one can count it as failed.
-    awaits_heartbeat: bool,
+    /// The time by which the last heartbeat has to be answered, until it is. The next heartbeat counts it as failed
+    /// otherwise, which also covers a call that is dropped.
+    heartbeat_due: Option<Instant>,
 }
 
 /// An idle append stream, kept between calls.
@@ -125,8 +125,8 @@ impl Client {
         RPCError::Unreachable(Unreachable::new(status))
     }
 
-    fn begin_heartbeat(&mut self) {
-        if std::mem::replace(&mut self.awaits_heartbeat, true) {
+    fn begin_heartbeat(&mut self, interval: Duration) {
+        if self.heartbeat_due.replace(Instant::now() + interval).is_some() {
             crate::meters::count(&self.links.traffic.with(self.target).heartbeat_failures);
         }
     }
@@ -241,7 +241,7 @@ where
                     self.answered = Some(Instant::now());
                     self.takes_notices = matches!(&response, Some(Ok(last)) if last.takes_notices);
                     let outcome = self.client.outcome(response);
-                    self.client.awaits_heartbeat &= outcome.is_err();
+                    self.client.heartbeat_due.take_if(|due| outcome.is_ok() && Instant::now() <= *due);
                     return Some(outcome);
                 }
                 request = self.input.next(), if !self.ended && has_room => {
@@ -313,14 +313,14 @@ impl RaftNetworkV2<TypeConfig> for Client {
     fn stream_append<'s, S>(
         &'s mut self,
         mut input: S,
-        _option: RPCOption,
+        option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, Failure>>, Failure>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
             if !self.sends_entries {
-                self.begin_heartbeat();
+                self.begin_heartbeat(option.hard_ttl());
             }
             let mut sent = VecDeque::new();
             // A restart of the member ends the stream.
@@ -328,8 +328,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
             let session = match kept {
                 Some(session) => session,
                 None if self.sends_entries => self.open(None).await?,
-                // If the round trip is longer than the interval, the call is dropped before the
-                // stream is open. A heartbeat that waited for that would never leave.
+                // The heartbeat leaves with the opening of its stream, which saves a distant follower a round trip.
                 None => {
                     let heartbeat = input.next().await.map(wire::put_append);
                     sent.extend(heartbeat.as_ref().map(|it| (Instant::now(), it.encoded_len())));

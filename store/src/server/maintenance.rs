@@ -150,8 +150,7 @@ impl Maintenance for MaintenanceService {
         let hashed = self.0.store.hash_kv_for_client(request.revision).await?;
         Ok(Response::new(pb::HashKvResponse {
             header: convert::header(hashed.header),
-            // An empty store hashes to 0, which JSON would leave out.
-            hash: hashed.hash.max(1),
+            hash: crate::snapshot::shown_hash(hashed.hash),
             compact_revision: hashed.compact_revision,
             hash_revision: hashed.revision,
         }))

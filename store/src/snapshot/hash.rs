@@ -26,6 +26,11 @@ pub enum FileHashError {
     Revision(#[from] Error),
 }
 
+/// The hash that users see. An empty store hashes to 0, which JSON would leave out.
+pub(crate) fn shown_hash(hash: u32) -> u32 {
+    hash.max(1)
+}
+
 /// Hashes the history in a file up to `revision` (0: the latest). For etcd's format the result
 /// equals that of etcdutl and of an etcd with the same history; for the store's own format that of
 /// `endpoint hashkv` on a member.
@@ -35,7 +40,7 @@ pub fn hash_kv(path: impl AsRef<Path>, revision: i64) -> Result<FileHash, FileHa
         let state = load(path, &Values::temporary(base::file::parent(path)))?.state;
         state.check_revision(revision)?;
         let revision = if revision > 0 { revision } else { state.revision };
-        let (hash, compact_revision) = (state.hash(revision).max(1), state.compacted);
+        let (hash, compact_revision) = (shown_hash(state.hash(revision)), state.compacted);
         return Ok(FileHash { hash, revision, compact_revision });
     };
     let found = file.hash_kv(revision)?;

@@ -48,6 +48,7 @@ pub use contents::Contents;
 pub use convert::{ConvertError, convert};
 pub use error::SnapshotError;
 pub use etcd::unsaved_entries;
+pub(crate) use hash::shown_hash;
 pub use hash::{FileHash, FileHashError, hash_kv};
 pub use progress::{OnProgress, Phase, Progress};
 pub use restore::{RestoreError, RestoreOptions, Restored, restore};

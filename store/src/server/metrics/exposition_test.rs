@@ -215,6 +215,8 @@ async fn a_follower_further_away_than_a_heartbeat_interval_keeps_its_leader() {
     let has_leader = || sum(cluster.store(distant), "etcd_server_has_leader") == 1.0;
     until("it has a leader", has_leader).await;
     let failures = || sum(cluster.store(leader), "etcd_server_heartbeat_send_failures_total");
+    // Until the heartbeats that were lost in the cut are counted.
+    tokio::time::sleep(timing.election_timeout).await;
     let before = failures();
     for _ in 0..10 {
         tokio::time::sleep(timing.election_timeout).await;
