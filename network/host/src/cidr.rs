@@ -57,12 +57,16 @@ pub async fn host_routes() -> Result<Vec<Ipv4Net>, Error> {
     Ok(routes.into_iter().map(|(route, _)| route.destination).collect())
 }
 
+/// The routes along which this machine forwards packets.
+pub fn unicast_routes() -> io::Result<Vec<Route>> {
+    let unicast = routes()?.into_iter().filter(|(_, kind)| *kind == libc::RTN_UNICAST);
+    Ok(unicast.map(|(route, _)| route).collect())
+}
+
 /// The routes that lead elsewhere than to the bridges and pods of this host's clusters.
 pub fn foreign_routes() -> io::Result<Vec<Route>> {
-    let is_foreign = |(Route { link, .. }, kind): &(Route, u8)| {
-        *kind == libc::RTN_UNICAST && Names::owner_of(link).is_none()
-    };
-    Ok(routes()?.into_iter().filter(is_foreign).map(|(route, _)| route).collect())
+    let is_foreign = |route: &Route| Names::owner_of(&route.link).is_none();
+    Ok(unicast_routes()?.into_iter().filter(is_foreign).collect())
 }
 
 /// Destinations of the routes that lead to the bridges and pods of this host's clusters.

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use base::order::CollectOrdered;
 use ipnet::{IpNet, Ipv4Net};
 use network::link::{self, Link, named};
 use network::netlink::{APPEND, CREATE, Message, Socket, tolerate};
-use network::{Names, interfaces, needed, route};
+use network::{Names, cidr, interfaces, needed, route};
 use nix::errno::Errno;
 use nix::libc;
 use nix::net::if_::if_nametoindex;
@@ -56,15 +56,11 @@ pub fn append_route(range: IpNet, spared: &[IpAddr], link: &str) -> io::Result<(
 
 /// The link of the first route for exactly this range, or of a cluster's route for a part of it.
 pub fn route_of(range: Ipv4Net) -> Option<String> {
-    let address =
-        |hex: &str| Some(Ipv4Addr::from(u32::from_str_radix(hex, 16).ok()?.to_ne_bytes()));
-    std::fs::read_to_string("/proc/thread-self/net/route").ok()?.lines().find_map(|line| {
-        let columns: Vec<_> = line.split_whitespace().collect();
-        let [link, destination, _, _, _, _, _, mask, ..] = columns[..] else { return None };
-        let routed = Ipv4Net::with_netmask(address(destination)?, address(mask)?).ok()?;
-        let is_part = range.contains(&routed) && Names::owner_of(link).is_some();
-        (routed == range.trunc() || is_part).then(|| link.to_owned())
-    })
+    let is_its_route = |route: &cidr::Route| {
+        let is_part = range.contains(&route.destination) && Names::owner_of(&route.link).is_some();
+        route.destination == range.trunc() || is_part
+    };
+    cidr::unicast_routes().ok()?.into_iter().find(is_its_route).map(|route| route.link)
 }
 
 /// The addresses of all links but those named, without IPv6's link-local ones. Empty after a failure, which
