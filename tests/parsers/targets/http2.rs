@@ -75,6 +75,19 @@ pub fn compare(
             );
         }
         assert_eq!(expected.next(), None, "it is not in {:?}", with.requests);
+    } else if !without.is_closed {
+        // Frame by frame, so that a request reaches its handler before the violation ends the connection.
+        let mut single = vec![START];
+        let mut rest = sent;
+        for length in frames(sent).iter().map(|frame| 9 + frame.payload.len()) {
+            single.extend(rest.split_off(..length));
+        }
+        let slowly = serve(&single, filter);
+        let is_excused = !slowly.is_closed || slowly.requests.iter().any(is_repaired);
+        assert!(
+            is_excused || serve(&single, unfiltered).is_closed,
+            "the filter ends the connection"
+        );
     }
     with.requests
 }

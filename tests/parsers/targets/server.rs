@@ -23,7 +23,7 @@ use crate::Socket;
 
 pub type Filter = fn(Box<dyn Socket>) -> Box<dyn Socket>;
 
-/// What a handler gets of a request.
+/// The parts of a request that reach its handler.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Request {
     pub method: Method,

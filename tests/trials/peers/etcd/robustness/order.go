@@ -53,6 +53,10 @@ func persistedRequests(recorded history) ([]model.EtcdRequest, error) {
 		}
 		ordered = append(ordered, candidates[index])
 		state, _ = state.Step(requestOf(candidates[index]))
+		// A request takes effect once at most, also if its client never learns of it.
+		openWrites = slices.DeleteFunc(openWrites, func(operation porcupine.Operation) bool {
+			return operation.ClientId == candidates[index].ClientId && operation.Call == candidates[index].Call
+		})
 	}
 
 	var requests []model.EtcdRequest
