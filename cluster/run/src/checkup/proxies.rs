@@ -32,10 +32,14 @@ pub fn check(variable: &dyn Fn(&str) -> Option<String>) -> Finding {
         };
     };
     let url = value.parse::<Uri>().ok().filter(|url| url.host().is_some());
-    match url.filter(|url| matches!(url.scheme_str(), None | Some("http" | "https"))) {
+    match url.filter(|url| {
+        matches!(url.scheme_str(), None | Some("http" | "https" | "socks5" | "socks5h"))
+    }) {
         None => Finding::problem(
             CHECK,
-            format!("{name} is not the URL of an HTTP proxy, so no image is pulled through it"),
+            format!(
+                "{name} is not the URL of an HTTP or SOCKS5 proxy, so no image is pulled through it"
+            ),
             format!("export {name}=http://HOST:PORT"),
         ),
         Some(_) if either("NO_PROXY").is_none() => Finding::warning(
@@ -67,7 +71,8 @@ mod tests {
             (&[("HTTPS_PROXY", good)], Status::Warning),
             (&[("http_proxy", good)], Status::Warning),
             (&[("HTTPS_PROXY", good), ("https_proxy", "http://other")], Status::Warning),
-            (&[("ALL_PROXY", "socks5://ann:secret@proxy")], Status::Problem),
+            (&[("ALL_PROXY", "socks5://ann:secret@proxy"), ("NO_PROXY", "a")], Status::Ok),
+            (&[("ALL_PROXY", "socks4://ann:secret@proxy")], Status::Problem),
             (&[("HTTPS_PROXY", "http://a secret")], Status::Problem),
         ] {
             let found = |name: &str| variables.iter().find(|(other, _)| *other == name);

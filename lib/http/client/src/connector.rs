@@ -12,7 +12,7 @@ use http::{Request, Response, Uri};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::ClientConfig;
@@ -30,6 +30,7 @@ use crate::{Body, Error, Proxy, RequestBody, Stream};
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest path that fits into the address of a Unix socket.
 const MAX_SOCKET_PATH: usize = 107;
+const SOCKS_PORT: u16 = 1080;
 
 /// Opens a TCP connection to a host and a port, for instance from another network namespace.
 pub type Dial = for<'a> fn(&'a str, u16) -> BoxFuture<'a, io::Result<TcpStream>>;
@@ -73,6 +74,11 @@ impl Connector {
     /// Connects to this socket for every URL. A leading NUL names an abstract one.
     pub fn unix(socket: impl Into<PathBuf>) -> Self {
         Self { socket: Some(socket.into()), ..Self::new(Proxy::Never) }
+    }
+
+    /// Sends every request through this proxy, whatever the variables say. `None` if `url` is not that of a proxy.
+    pub fn through_proxy(url: &str) -> Option<Self> {
+        Some(Self { proxies: Arc::new(Proxies::fixed(url)?), ..Self::new(Proxy::Never) })
     }
 
     pub fn dial(self, dial: Dial) -> Self {
@@ -194,21 +200,31 @@ impl Connector {
         let mut stream = match proxy.uri().scheme_str() {
             Some("http") => self.open(host, port).await?,
             Some("https") => self.secure(self.open(host, port).await?, host).await?,
-            _ => return Err("only http:// and https:// proxies are supported".into()),
+            Some("socks5" | "socks5h") => return self.through_socks(proxy, url).await,
+            _ => return Err("only http://, https:// and socks5:// proxies are supported".into()),
         };
         if !is_https(url) {
             stream.is_forwarded = true;
             return Ok(stream);
         }
-        let mut stream = Some(TokioIo::new(stream));
-        let opened = tower::service_fn(move |_: Uri| {
-            std::future::ready(stream.take().ok_or(io::Error::from(io::ErrorKind::NotConnected)))
-        });
-        let mut tunnel = Tunnel::new(proxy.uri().clone(), opened);
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), Opened(Some(stream)));
         if let Some(credentials) = proxy.basic_auth() {
             tunnel = tunnel.with_auth(credentials.clone());
         }
         Ok(tokio::time::timeout(self.timeout, tunnel.call(url.clone())).await??.into_inner())
+    }
+
+    /// As in Go, the proxy resolves names under both schemes.
+    async fn through_socks(&self, proxy: &Intercept, url: &Uri) -> Result<Stream, BoxError> {
+        let port = proxy.uri().port_u16().unwrap_or(SOCKS_PORT);
+        let stream = self.open(endpoint(proxy.uri()).0, port).await?;
+        let mut socks = SocksV5::new(proxy.uri().clone(), Opened(Some(stream)));
+        if let Some((user, password)) = proxy.raw_auth() {
+            socks = socks.with_auth(user.to_owned(), password.to_owned());
+        }
+        let (host, port) = endpoint(url);
+        let target: Uri = format!("tcp://{}", authority(host, port)).parse()?;
+        Ok(tokio::time::timeout(self.timeout, socks.call(target)).await??.into_inner())
     }
 
     async fn secure(&self, stream: Stream, name: &str) -> Result<Stream, Error> {
@@ -229,6 +245,24 @@ impl Connector {
     async fn in_time<T>(&self, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "i/o timeout");
         tokio::time::timeout(self.timeout, step).await.map_err(late)?
+    }
+}
+
+/// Hands the open connection to a proxy to one of hyper's handshakes, which expect to dial it.
+struct Opened(Option<Stream>);
+
+impl Service<Uri> for Opened {
+    type Response = TokioIo<Stream>;
+    type Error = io::Error;
+    type Future = std::future::Ready<io::Result<Self::Response>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Uri) -> Self::Future {
+        let stream = self.0.take().map(TokioIo::new);
+        std::future::ready(stream.ok_or(io::ErrorKind::NotConnected.into()))
     }
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct Proxies {
     http: String,
     https: String,
     exceptions: String,
+    /// True if `all` is a caller's choice, which also holds for loopback.
+    is_fixed: bool,
 }
 
 impl Proxies {
@@ -35,7 +37,14 @@ impl Proxies {
             let values = [variable(name), variable(&name.to_lowercase())];
             values.into_iter().flatten().find(|value| !value.is_empty()).unwrap_or_default()
         });
-        Self { hosts, all, http, https, exceptions }
+        Self { hosts, all, http, https, exceptions, is_fixed: false }
+    }
+
+    /// One proxy for every URL. `None` if `url` is not that of a proxy.
+    pub fn fixed(url: &str) -> Option<Self> {
+        let unset = Self::read(Proxy::AllHosts, |_| None);
+        let proxies = Self { all: url.to_owned(), is_fixed: true, ..unset };
+        proxies.find(&Uri::from_static("https://localhost")).map(|_| proxies)
     }
 
     pub fn find(&self, url: &Uri) -> Option<Intercept> {
@@ -45,7 +54,7 @@ impl Proxies {
             Proxy::PublicHosts => !is_private(host),
             Proxy::AllHosts => true,
         };
-        if !applies || is_loopback(host) {
+        if !applies || (is_loopback(host) && !self.is_fixed) {
             return None;
         }
         // The matcher knows neither ports nor `*.`, and its `*` leaves addresses out.
