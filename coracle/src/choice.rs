@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use local::choice::{Chosen, ClusterChoice, Intent, Places, confinement};
+use local::choice::{Chosen, ClusterChoice, Intent, Places, Reason, confinement};
 
 pub struct LocalClusters;
 
@@ -22,8 +22,15 @@ impl ctl::Clusters for LocalClusters {
         if Places::of_user().is_err() {
             return Ok(None);
         }
+        let default = Places::of_user()?.of_up();
         let intent = match effect {
-            ctl::Effect::Keeps => Intent::Use,
+            ctl::Effect::Unannounced if default.is_running() => {
+                let chosen = Chosen { cluster: default, reason: Reason::UpRuns, warning: None };
+                return Ok(Some(for_ctl(chosen)));
+            }
+            ctl::Effect::Keeps | ctl::Effect::Unannounced => Intent::Use,
+            ctl::Effect::Writes => Intent::Change,
+            ctl::Effect::Saves => Intent::Save,
             ctl::Effect::Removes => Intent::Disrupt,
         };
         Ok(Some(for_ctl(ClusterChoice::default().decide(intent)?)))
@@ -31,7 +38,12 @@ impl ctl::Clusters for LocalClusters {
 }
 
 fn for_ctl(chosen: Chosen) -> ctl::Choice {
-    ctl::Choice { message: chosen.message(), data_dir: chosen.cluster.data_dir }
+    ctl::Choice {
+        message: chosen.message(),
+        stopped: chosen.cluster.stopped_message().filter(|_| chosen.cluster.exists()),
+        is_shown: chosen.reason == Reason::Context,
+        data_dir: chosen.cluster.data_dir,
+    }
 }
 
 pub fn for_certs(
@@ -43,6 +55,7 @@ pub fn for_certs(
     let chosen = match effect {
         certs_tool::Effect::Creates => flags.named_or_default()?,
         certs_tool::Effect::Keeps => flags.decide(Intent::Use)?,
+        certs_tool::Effect::Renews => flags.decide(Intent::Save)?,
         certs_tool::Effect::Revokes => flags.decide(Intent::Destroy)?,
     };
     Ok(chosen.announce().data_dir)

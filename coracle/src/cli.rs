@@ -71,8 +71,7 @@ pub enum Command {
     /// Read, write and back up the store, as etcdctl and etcdutl do
     ///
     /// Without `--endpoints` the running cluster of this host is used, with its certificates: the
-    /// one that flags or variables name, the one beside $KUBECONFIG, that of `coracle up`, or that of
-    /// kubectl's current context.
+    /// one that flags or variables name, that of kubectl's current context, or that of `coracle up`.
     Ctl(Box<ctl::Arguments>),
     /// Keep what is whole of a damaged store that does not start
     ///

@@ -3,12 +3,15 @@
 //! A pod's shim must fork before any thread exists, so `main` checks for it first, before an async runtime
 //! is created.
 
+#[cfg(all(test, feature = "node"))]
+mod advice_test;
 mod allocator;
 mod broken_pipe;
 mod choice;
 mod cli;
 mod completion;
 mod exit;
+mod habits;
 mod help;
 #[cfg(feature = "node")]
 mod node;

@@ -10,7 +10,7 @@ use run_process::logging;
 use crate::choice::LocalClusters;
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{completion, exit, help, node, test_commands, version};
+use crate::{completion, exit, habits, help, node, test_commands, version};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, kubectl's plug-ins by theirs, else `coracle` itself.
@@ -36,7 +36,8 @@ pub fn run(mut arguments: Vec<OsString>) -> ExitCode {
     }
     // Unknown to clap, which would offer them for completion.
     match arguments.get(1).and_then(|command| command.to_str()) {
-        Some(completion::NAMES) => return node::print_names(&arguments[2..]),
+        Some(completion::NAMES) => return completion::print_values(&arguments[2..]),
+        Some(completion::WORDS) => return completion::print_words(&arguments[2..]),
         Some(help::reference::COMMAND) => {
             print!("{}", help::reference::markdown());
             return ExitCode::SUCCESS;
@@ -72,7 +73,9 @@ pub fn run(mut arguments: Vec<OsString>) -> ExitCode {
     let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
         Err(error) => {
-            return help::answer(&error, arguments.get(1..).unwrap_or_default())
+            let words = arguments.get(1..).unwrap_or_default();
+            return help::answer(&error, words)
+                .or_else(|| habits::tip(&error, words).map(|tip| exit::of_result(Err(tip.into()))))
                 .unwrap_or_else(|| exit::of_usage(&error));
         }
     };

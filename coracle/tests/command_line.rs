@@ -30,7 +30,16 @@ fn version_is_for_people_and_for_scripts() {
 
 #[test]
 fn every_shell_gets_a_completion() {
-    for shell in ["bash", "zsh", "fish"] {
+    let script = r#"source <("$0" completion bash)
+        for typed in 'up --data-d' 'store --peer-trusted' 'certs gencert --renew' 'up --runtime=h' ima; do
+            COMP_LINE="$0 $typed"; COMP_POINT=${#COMP_LINE}; _coracle "$0" "${typed##*[ =]}"; echo "${COMPREPLY[@]}"
+        done"#;
+    let bash = Command::new("bash").args(["-c", script, env!("CARGO_BIN_EXE_coracle")]).output();
+    assert_eq!(
+        text(&bash.expect("bash runs").stdout),
+        "--data-dir\n--peer-trusted-ca-file\n--renewca\nhollow\nimage\n"
+    );
+    for shell in ["zsh", "fish"] {
         let output = coracle(&["completion", shell]);
         assert!(output.status.success());
         // fish writes `-l data-dir`.

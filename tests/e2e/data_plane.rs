@@ -236,7 +236,7 @@ fn an_address_has_one_holder_after_a_partition_of_stopped_nodes() {
     assert_ne!(holders(), [true; 2]);
 
     let status = run(&mut hosts.command("status --data-dir=server"), "");
-    assert!(status.stdout.contains("its data plane does"), "{status:?}");
+    assert!(status.stdout.contains("its data plane still runs"), "{status:?}");
     let refusal = run(&mut hosts.command("server --data-dir=other --ingress"), "").err();
     assert!(
         refusal.contains(&format!("clean --data-dir {}`", hosts.path("server").display())),

@@ -259,12 +259,11 @@ fn damaged_certificates_are_named_and_kept() {
 #[test]
 fn clients_of_a_dead_cluster_get_a_clear_error() {
     let mut cluster = Up::bare().start();
-    let before = cluster.addresses();
     cluster.kill();
     let answer = cluster.ctl(&["get", "k"]);
     assert_eq!(answer.code, Some(1), "{answer:?}");
-    let endpoint = before["client"].as_str().expect("an address").trim_start_matches("https://");
-    assert!(answer.stderr.contains(endpoint), "{answer:?}");
+    let message = format!("{} is stopped; `coracle start ", cluster.data_dir.display());
+    assert!(answer.stderr.contains(&message), "{answer:?}");
 }
 
 #[test]

@@ -33,7 +33,8 @@ fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
         "coracle cluster set coracle -- --gateway-port 9000",
         "add --gateway, or remove what needs it: --gateway-port",
     );
-    shell.refuses("coracle cluster set coracle -- --secure-port 7000", "runs again");
+    shell.refuses("coracle cluster set coracle -- --secure-port 7000", "the port is in use");
+    shell.refuses("coracle cluster set coracle -- --insecure-port 7000", "runs again");
     assert_eq!(shell.ok("coracle cluster set coracle --unset nodes"), "--runtime=hollow");
     eventually("the end of the former nodes", || {
         !shell.ok("kubectl get nodes").contains("hollow-")

@@ -158,7 +158,16 @@ advise() {
     else
         echo "note: your PATH lacks $directory; add this to your shell's profile: export PATH=\"$directory:\$PATH\""
     fi
-    has kubectl || echo "note: you will also need kubectl, which is not in your PATH"
+}
+
+# Under this name the program runs another kubectl if PATH has one by then, and else fetches the official one.
+offer_kubectl() {
+    ! has kubectl && [ ! -e "$directory/kubectl" ] && [ ! -L "$directory/kubectl" ] || return 0
+    if [ "${INSTALL_K3S_SYMLINK:-}" != skip ] && ln -s coracle "$directory/kubectl" 2>/dev/null; then
+        echo "installed $directory/kubectl, which fetches the official kubectl at its first use"
+    else
+        echo "note: your PATH has no kubectl; \`$program kubectl\` fetches and runs the official one"
+    fi
 }
 
 # Warns of each variable whose name matches the first pattern and not the second.
@@ -348,7 +357,7 @@ install_service() {
     done
     [ -z "$pending" ] || misuse "${pending%=} needs a value"
     unit=/etc/systemd/system/coracle-$role.service
-    taken='EXEC|BIN_DIR|BIN_DIR_READ_ONLY|SKIP_DOWNLOAD|SKIP_START|SKIP_ENABLE'
+    taken='EXEC|SYMLINK|BIN_DIR|BIN_DIR_READ_ONLY|SKIP_DOWNLOAD|SKIP_START|SKIP_ENABLE'
     if [ "$role" = server ] && minor=$(wanted_minor "$@"); then
         set -- "$@" "--kubernetes-version=$minor"
         taken="$taken|VERSION|CHANNEL"
@@ -420,6 +429,7 @@ main() {
     config=${K3S_CONFIG_FILE:-/etc/rancher/k3s/config.yaml}
     get_program
     advise
+    offer_kubectl
     shift $(($# - further))
     if [ $# = 0 ] && ! implies_service; then
         warn_of_variables '^(INSTALL_)?K3S_' '_BIN_DIR$' "is not used; for a service, add the word server or agent"

@@ -121,6 +121,8 @@ pub type ChooseCluster = fn(Option<&str>, Option<&str>, Effect) -> anyhow::Resul
 pub enum Effect {
     Creates,
     Keeps,
+    /// It replaces certificates with new ones.
+    Renews,
     /// It ends the validity of certificates.
     Revokes,
 }

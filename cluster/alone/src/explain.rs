@@ -1,29 +1,27 @@
 //! `coracle explain`: the scheduler's verdict on each node for a pod, or the route of a `url`.
 
+mod access;
 mod problems;
 #[cfg(feature = "node")]
 mod url;
 
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use axum::http::{Method, Uri};
-use client::https::Kubeconfig;
 use client::light::Pod;
 use diagnosis::read::FORBIDDEN;
 use diagnosis::{Kind, Reference, Unchecked};
 use kube::Api;
-use local::choice::{
-    ANNOUNCEMENT, CLUSTER_VARIABLE, Chosen, ClusterChoice, Intent, Places, Reason, variable,
-};
+use local::choice::ClusterChoice;
 use local::output::OutputFlag;
 use run_process::host::runtime::block_on;
 use scheduler::verdict::Verdict;
 use settings::flags::object_name;
 use settings::scheduler::SchedulerSettings;
 
+use self::access::Access;
 use self::problems::Relevant;
 
 /// Time for listing the cluster.
@@ -47,7 +45,7 @@ pub struct Arguments {
     /// Namespace of the pod
     #[arg(short, long, default_value = "default", value_parser = object_name)]
     namespace: String,
-    /// Kubeconfig of a user who may list what the scheduler or the proxy reads [default: $KUBECONFIG, or the
+    /// Kubeconfig of a user who may list what the scheduler or the proxy reads [default: kubectl's, or the
     /// administrator's]
     #[arg(long, value_name = "FILE", conflicts_with_all = ["cluster", "data_dir"])]
     kubeconfig: Option<PathBuf>,
@@ -97,10 +95,11 @@ fn listing<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T
 }
 
 fn pod(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
-    let path = kubeconfig(arguments)?;
+    let access = Access::choose(arguments.kubeconfig.as_deref(), &arguments.choice)?;
     let home = &arguments.namespace;
-    let mut relevant = Relevant::read(&path, home, |_| vec![Reference::new(Kind::Pod, home, name)]);
-    let (node, verdicts) = listing(judge(arguments, name, &path, relevant.is_confined))?;
+    let mut relevant =
+        Relevant::read(&access, home, |_| vec![Reference::new(Kind::Pod, home, name)]);
+    let (node, verdicts) = listing(judge(arguments, name, &access, relevant.is_confined))?;
     if relevant.is_confined {
         let what = "the pods of other namespaces, which decide where it fits";
         relevant.unchecked.push(Unchecked::new(what, FORBIDDEN));
@@ -135,34 +134,15 @@ fn pod(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The pod's name comes from kubectl, so here its context goes before the cluster of `up`.
-fn kubeconfig(Arguments { kubeconfig, choice, .. }: &Arguments) -> anyhow::Result<PathBuf> {
-    let is_named = choice.is_given() || variable(CLUSTER_VARIABLE).is_some();
-    let is_one_file = |list: &OsString| std::env::split_paths(list).count() == 1;
-    let of_kubectl = variable("KUBECONFIG").filter(|list| !is_named && is_one_file(list));
-    if let Some(path) = kubeconfig.clone().or(of_kubectl.map(PathBuf::from)) {
-        eprintln!("{ANNOUNCEMENT}the current context of {}", path.display());
-        return Ok(path);
-    }
-    if choice.explicit()?.is_none()
-        && let Some(cluster) = Places::of_user()?.of_current_context()?
-        && cluster.is_running()
-    {
-        let chosen = Chosen { cluster, reason: Reason::Context, warning: None };
-        return Ok(chosen.announce().kubeconfig());
-    }
-    Ok(choice.existing(Intent::Use)?.kubeconfig())
-}
-
 async fn judge(
     arguments: &Arguments,
     name: &str,
-    kubeconfig: &Path,
+    access: &Access,
     is_confined: bool,
 ) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
     let namespace = &arguments.namespace;
     let configuration = arguments.scheduler.read()?;
-    let client = Kubeconfig::read(kubeconfig).context("--kubeconfig")?.client("coracle")?;
+    let client = access.client();
     let pod = Api::<Pod>::namespaced(client.clone(), namespace)
         .get_opt(name)
         .await

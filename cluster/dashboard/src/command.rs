@@ -8,7 +8,7 @@ use local::output::printable;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cluster::{Api, Login};
+use crate::cluster::Api;
 use crate::follow::published::{PortSource, ReadPublished};
 use crate::shared::Shared;
 use crate::web::{self, Guard};
@@ -16,9 +16,7 @@ use crate::{browser, follow};
 
 #[derive(Debug, clap::Args)]
 #[command(
-    mut_arg("namespace", |flag| flag.help("Show only this namespace [default: all, or else that of the context]")),
-    mut_arg("context", |flag| flag.help("Context of the kubeconfig")),
-    mut_arg("impersonated", |flag| flag.help("User to act as"))
+    mut_arg("namespace", |flag| flag.help("Show only this namespace [default: all, or else that of the context]"))
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -33,11 +31,12 @@ pub struct Arguments {
 
 pub fn run(arguments: &Arguments, published: Option<ReadPublished>) -> anyhow::Result<()> {
     let chosen = arguments.access.choose()?;
-    let login = Login::read(&chosen, None)?;
+    let login = chosen.selection.log_in(None)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.context("cannot start the async runtime")?;
-    let ports = published.and_then(|read| PortSource::find(&login.url, &chosen.files, read));
+    let files = chosen.selection.configs.paths();
+    let ports = published.and_then(|read| PortSource::find(&login.url, &files, read));
     let api = Api::new(login, runtime.handle().clone());
     let shared = Shared::new(api, chosen, arguments.access.namespace.clone(), ports);
     let outcome = base::task::block_on(&runtime, serve(arguments, Arc::new(shared)));

@@ -74,6 +74,7 @@ pub fn diagnose(state: &State, commands: &Commands, now: Timestamp) -> Diagnosis
     }
     for cause in &mut causes {
         crate::reasons::prefer_upstream(&mut cause.problem, state);
+        cause.problem.message = commands.with_cluster_named(&cause.problem.message);
     }
     let mut unchecked = state.all_unchecked();
     unchecked.extend(undecided(&folded.undecided));

@@ -124,14 +124,26 @@ pub struct Commands {
 impl Commands {
     pub fn with_kubeconfig(path: &std::path::Path) -> Self {
         let choice = format!("--kubeconfig {}", local::quote(&path.to_string_lossy()));
-        Self { kubectl: format!("kubectl {choice}"), choice }
+        Self { kubectl: format!("{} {choice}", local::kubectl::command()), choice }
     }
 
-    /// `coracle image` works on a data directory, and takes no kubeconfig.
-    pub(crate) fn import(&self, image: &str) -> String {
+    /// A command of `coracle` that works on a data directory, and takes no kubeconfig.
+    pub fn on_host(&self, words: &str) -> String {
         let choice =
             if self.is_local() { self.choice.as_str() } else { " # on the cluster's host" };
-        format!("coracle image import {} {choice}", local::quote(image))
+        format!("coracle {words} {choice}")
+    }
+
+    /// Names this cluster in the advice to change its flags. The components that write such advice know no name.
+    pub fn with_cluster_named(&self, advice: &str) -> String {
+        let name = self.choice.strip_prefix("--cluster ").unwrap_or(&self.choice);
+        // Through a kubeconfig the name is unknown, and the cluster may be on another host.
+        let name = if self.is_local() { name } else { "NAME" };
+        advice.replace("coracle cluster set -- ", &format!("coracle cluster set {name} -- "))
+    }
+
+    pub(crate) fn import(&self, image: &str) -> String {
+        self.on_host(&format!("image import {}", local::quote(image)))
     }
 
     /// `coracle explain` takes neither `--context` nor `--as`, which come first in a choice.

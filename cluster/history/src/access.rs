@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
-use local::choice::{CLUSTER_VARIABLE, ClusterChoice, Intent, kubeconfigs, variable};
+use local::choice::{CLUSTER_VARIABLE, ClusterChoice, Intent, Places, kubeconfigs, variable};
 use local::exit::Usage;
-use serde_json::Value;
+use local::login::{Kubeconfigs, Selection};
 use settings::flags::object_name;
 
 use crate::connection::Connection;
@@ -23,10 +23,10 @@ pub struct Access {
     /// Kubeconfig to use [default: kubectl's, or else the administrator's of this host's cluster]
     #[arg(long, global = true, value_name = "FILE", conflicts_with_all = ["cluster", "data_dir"])]
     kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig; needs kubectl
+    /// Context of the kubeconfig
     #[arg(long, global = true, value_name = "NAME", conflicts_with_all = ["cluster", "data_dir"])]
     context: Option<String>,
-    /// User to act as; needs kubectl
+    /// User to act as
     #[arg(long = "as", global = true, value_name = "USER")]
     impersonated: Option<String>,
     #[command(flatten)]
@@ -44,10 +44,7 @@ pub struct Opened {
 /// The kubeconfig that the flags have chosen.
 #[derive(Clone)]
 pub struct Chosen {
-    pub files: Vec<PathBuf>,
-    /// `None` for the administrator's kubeconfig, which has only one.
-    pub context: Option<String>,
-    pub impersonated: Option<String>,
+    pub selection: Selection,
     /// The value of `--namespace`, or else the context's.
     pub namespace: String,
     /// The name of the context, or of the cluster on this host.
@@ -60,8 +57,8 @@ pub struct Chosen {
 
 impl Access {
     pub(crate) fn open(&self) -> anyhow::Result<Opened> {
-        let Chosen { files, namespace, cluster, .. } = self.choose()?;
-        Ok(Opened { connection: Connection::with(&files, self.user_flags())?, namespace, cluster })
+        let Chosen { selection, namespace, cluster, .. } = self.choose()?;
+        Ok(Opened { connection: Connection::with(&selection)?, namespace, cluster })
     }
 
     fn user_flags(&self) -> Vec<String> {
@@ -77,7 +74,7 @@ impl Access {
         let is_named = self.choice.is_given()
             || variable(CLUSTER_VARIABLE).is_some()
             || variable("KUBECONFIG").is_none() && self.choice.explicit()?.is_some();
-        let mut files = match &self.kubeconfig {
+        let files = match &self.kubeconfig {
             Some(file) => {
                 ensure!(file.exists(), "--kubeconfig: {} does not exist", file.display());
                 vec![file.clone()]
@@ -85,67 +82,57 @@ impl Access {
             None if is_named && self.context.is_none() => Vec::new(),
             None => kubeconfigs(),
         };
-        files.retain(|file| file.exists());
-        let configs = files.iter().map(|file| local::kubeconfig::read(file));
-        let configs = configs.collect::<anyhow::Result<Vec<_>>>()?;
-        let current = configs
-            .iter()
-            .find_map(|it| it["current-context"].as_str().filter(|it| !it.is_empty()));
+        let mut configs = Kubeconfigs::read(&files)?;
+        let current = configs.current_context().map(str::to_owned);
+        let current = current.as_deref();
         let context = self.context.as_deref().or(current);
         let mut name = context.unwrap_or_default().to_owned();
         let mut flags: Vec<_> = self.user_flags().iter().map(|flag| local::quote(flag)).collect();
         // The current context may be another cluster by the time that these flags are used.
-        let has_one_context =
-            self.kubeconfig.is_some() && configs.iter().all(|it| it["contexts"][1].is_null());
+        let has_one_context = self.kubeconfig.is_some() && !configs.has_several_contexts();
         if self.context.is_none() && !has_one_context {
             flags.extend(current.map(|name| format!("--context {}", local::quote(name))));
         }
         flags.extend(self.kubeconfig.as_deref().map(kubeconfig_flag));
         let mut kubectl = flags.clone();
-        kubectl.insert(0, "kubectl".to_owned());
+        kubectl.insert(0, local::kubectl::command().to_owned());
         if context.is_none() && self.kubeconfig.is_none() {
             // A slip of the keyboard must not lead to another cluster.
             ensure!(
                 is_named || variable("KUBECONFIG").is_none(),
                 "the files of KUBECONFIG are missing or have no current context; correct it, or give --cluster"
             );
-            let cluster = self.choice.existing(Intent::Use)?;
-            ensure!(
-                cluster.is_running(),
-                "{cluster} is not running; `coracle start {}` starts it",
-                cluster.flag()
-            );
-            files = vec![cluster.kubeconfig()];
+            let cluster = self.choice.running(Intent::Use)?;
+            configs = Kubeconfigs::read(&[cluster.kubeconfig()])?;
             name = cluster.to_string();
             flags.push(cluster.flag());
             kubectl.push(kubeconfig_flag(&cluster.kubeconfig()));
+        } else if let (Some(context), Ok(places)) = (context, Places::of_user())
+            && let Ok(Some(cluster)) = places.of_context(&configs, context)
+        {
+            cluster.require_api()?;
         }
-        let of_context = context.and_then(|context| namespace_of(&configs, context));
+        let of_context = context.and_then(|context| configs.namespace(context)).map(str::to_owned);
         Ok(Chosen {
-            files,
-            context: context.map(str::to_owned),
-            impersonated: self.impersonated.clone(),
+            selection: Selection {
+                configs,
+                context: context.map(str::to_owned),
+                impersonated: self.impersonated.clone(),
+            },
             cluster: name,
             kubectl: kubectl.join(" "),
             flags: flags.join(" "),
             namespace: self
                 .namespace
                 .clone()
-                .unwrap_or_else(|| of_context.unwrap_or("default").to_owned()),
+                .or(of_context)
+                .unwrap_or_else(|| "default".to_owned()),
         })
     }
 }
 
 fn kubeconfig_flag(file: &Path) -> String {
     format!("--kubeconfig {}", local::quote(&file.to_string_lossy()))
-}
-
-/// The first file with the context counts.
-fn namespace_of<'a>(configs: &'a [Value], context: &str) -> Option<&'a str> {
-    let mut contexts = configs.iter().filter_map(|config| config["contexts"].as_array()).flatten();
-    let namespace =
-        contexts.find(|entry| entry["name"] == context)?["context"]["namespace"].as_str();
-    namespace.filter(|namespace| !namespace.is_empty())
 }
 
 /// `KIND/NAME` from that, or from the two words.

@@ -1,18 +1,16 @@
-//! Requests to the group of the history. They go through kubectl where a kubeconfig needs more than our own client
-//! has: a credential plug-in, a proxy, or several files.
+//! Requests to the group of the history.
 
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use apiserver::history::api::PREFIX;
-use client::https::Kubeconfig;
 use http::Method;
 use http_body_util::BodyExt;
+use local::login::Selection;
 use local::output::printable;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
@@ -32,7 +30,6 @@ pub struct Connection {
 
 enum Way {
     Own { client: kube::Client, runtime: local::wait::Runtime },
-    Kubectl { files: Vec<PathBuf>, flags: Vec<String> },
     Lent(Box<dyn Transport>),
 }
 
@@ -69,7 +66,7 @@ impl Error {
         }
     }
 
-    /// Classifies a refusal by its message, since kubectl does not print the details of a Status.
+    /// Classifies a refusal by its message, which is all that a [`Transport`] has.
     pub fn refused(code: u16, message: &str) -> Self {
         if code == 403 && message.contains("\"undos\"") {
             return Self::UndosForbidden(message.to_owned());
@@ -104,33 +101,18 @@ pub fn encode(text: &str) -> String {
 
 impl Connection {
     pub fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
-        Self::with(&[kubeconfig.to_owned()], Vec::new())
+        Self::with(&Selection::from_file(kubeconfig)?)
     }
 
     pub fn over(transport: Box<dyn Transport>) -> Self {
         Self { way: Way::Lent(transport), deadline: Mutex::default() }
     }
 
-    /// `flags` are kubectl's.
-    pub(crate) fn with(files: &[PathBuf], flags: Vec<String>) -> anyhow::Result<Self> {
-        let is_merged = files.len() > 1 && local::choice::variable("KUBECONFIG").is_some();
-        let reason = match (files.first().map(|file| Kubeconfig::read(file)), flags.first()) {
-            (_, Some(flag)) => format!("{flag} is given"),
-            (Some(Ok(kubeconfig)), None) if !is_merged => {
-                let runtime = local::wait::runtime()?;
-                let client = runtime.block_on(async { kubeconfig.client("coracle") })?;
-                return Ok(Self { way: Way::Own { client, runtime }, deadline: Mutex::default() });
-            }
-            (Some(Err(error)), None) => base::error::chain(&error),
-            (Some(Ok(_)) | None, None) => "KUBECONFIG has several files".to_owned(),
-        };
-        // A credential plug-in's questions go to standard error, which the other calls keep to themselves.
-        let mut login = kubectl(files, &flags, TIMEOUT)?;
-        let logged_in = login.args(["get", "--raw", "/version"]).stdout(Stdio::null()).status();
-        let logged_in = logged_in
-            .with_context(|| format!("cannot run kubectl, which is needed since {reason}"))?;
-        anyhow::ensure!(logged_in.success(), "kubectl does not reach the cluster");
-        Ok(Self { way: Way::Kubectl { files: files.to_vec(), flags }, deadline: Mutex::default() })
+    pub(crate) fn with(selection: &Selection) -> anyhow::Result<Self> {
+        let login = selection.log_in(None)?;
+        let runtime = local::wait::runtime()?;
+        let client = runtime.block_on(async { selection.client(login) });
+        Ok(Self { way: Way::Own { client, runtime }, deadline: Mutex::default() })
     }
 
     /// Lets no request last beyond this time from now, until the next call.
@@ -166,13 +148,6 @@ impl Connection {
         let (client, runtime) = match &self.way {
             Way::Own { client, runtime } => (client, runtime),
             Way::Lent(_) => anyhow::bail!("this connection cannot download files"),
-            Way::Kubectl { files, flags } => {
-                let mut kubectl = kubectl(files, flags, TIMEOUT)?;
-                kubectl.args(["--request-timeout=0", "create", "-f", "-", "--raw", path]);
-                let status = kubectl.stdin(Stdio::null()).stdout(output).status()?;
-                anyhow::ensure!(status.success(), "kubectl has failed");
-                return Ok(());
-            }
         };
         let silent = |_| anyhow!("the server does not answer");
         runtime.block_on(async {
@@ -205,9 +180,6 @@ impl Connection {
                 let answer = timeout(limit, directly(client, method, path, body)).await;
                 answer.context("the server does not answer")?.context("cannot reach the server")
             }),
-            Way::Kubectl { files, flags } => {
-                through_kubectl(files, flags, method, path, &body, limit)
-            }
         };
         let read = serde_json::from_slice(&answer.map_err(Error::Failed)??);
         read.context("cannot read the server's answer").map_err(Error::Failed)
@@ -247,71 +219,25 @@ async fn directly(
     Ok(Err(Error::refused(head.status.as_u16(), status["message"].as_str().unwrap_or(unnamed))))
 }
 
-fn kubectl(files: &[PathBuf], flags: &[String], limit: Duration) -> anyhow::Result<Command> {
-    let mut kubectl = Command::new("kubectl");
-    kubectl.env("KUBECONFIG", std::env::join_paths(files)?).args(flags);
-    kubectl.arg(format!("--request-timeout={}ms", limit.as_millis().max(1)));
-    Ok(kubectl)
-}
-
-fn through_kubectl(
-    files: &[PathBuf],
-    flags: &[String],
-    method: &Method,
-    path: &str,
-    body: &[u8],
-    limit: Duration,
-) -> anyhow::Result<Result<Vec<u8>, Error>> {
-    let mut input = tempfile::tempfile()?;
-    input.write_all(body)?;
-    std::io::Seek::rewind(&mut input)?;
-    let (words, input): (&[&str], Stdio) = match *method {
-        Method::POST => (&["create", "-f", "-"], input.into()),
-        Method::DELETE => (&["delete"], Stdio::inherit()),
-        _ => (&["get"], Stdio::inherit()),
-    };
-    let output =
-        kubectl(files, flags, limit)?.args(words).args(["--raw", path]).stdin(input).output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    if output.status.success() {
-        said.lines().for_each(tell);
-        return Ok(Ok(output.stdout));
-    }
-    Ok(Err(
-        refusal(said.trim()).unwrap_or_else(|| Error::Failed(anyhow!("kubectl: {}", said.trim())))
-    ))
-}
-
-/// Reads `Error from server (Reason): message`.
-fn refusal(said: &str) -> Option<Error> {
-    let (reason, message) = said.split_once("Error from server (")?.1.split_once("): ")?;
-    let code = match reason {
-        "Forbidden" => 403,
-        "NotFound" => 404,
-        "TooManyRequests" => 429,
-        "Timeout" | "ServiceUnavailable" => 503,
-        _ => 400,
-    };
-    Some(Error::refused(code, message))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// For kubectl, 0 would mean no limit.
+    /// Answers with the milliseconds that the request may take.
+    struct Echo;
+
+    impl Transport for Echo {
+        fn send(&self, _: &Method, _: &str, _: Vec<u8>, limit: Duration) -> Result<Vec<u8>, Error> {
+            Ok(limit.as_millis().to_string().into_bytes())
+        }
+    }
+
     #[test]
     fn a_request_gets_only_the_time_that_is_left() -> anyhow::Result<()> {
-        let way = Way::Kubectl { files: Vec::new(), flags: Vec::new() };
-        let connection = Connection { way, deadline: Mutex::default() };
-        for (left, flag) in [
-            (Duration::ZERO, "--request-timeout=1ms"),
-            (Duration::MAX, "--request-timeout=90000ms"),
-        ] {
+        let connection = Connection::over(Box::new(Echo));
+        for (left, milliseconds) in [(Duration::ZERO, 0), (Duration::MAX, 90_000)] {
             connection.end_requests_in(left);
-            assert!(
-                kubectl(&[], &[], connection.request_timeout())?.get_args().any(|it| it == flag)
-            );
+            assert_eq!(connection.get::<u64>("/")?, milliseconds);
         }
         Ok(())
     }

@@ -141,7 +141,7 @@ fn changes(arguments: &Arguments) -> anyhow::Result<()> {
     }
     if !recording {
         eprintln!(
-            "warning: this server records no changes; add --history to its flags (`coracle cluster set NAME -- --history`)"
+            "warning: this server records no changes; add --history to its flags (`coracle cluster set -- --history`)"
         );
     }
     Ok(())

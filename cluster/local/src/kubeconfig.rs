@@ -71,7 +71,12 @@ pub fn is_orphan(entry: &Value) -> bool {
 
 /// The directory for which an entry was written.
 pub fn place_of(entry: &Value) -> Option<&Path> {
-    Some(Path::new(field(entry, "/extension/dataDir"))).filter(|path| path.is_absolute())
+    marked_directory(&entry["cluster"])
+}
+
+/// As [`place_of`], for the fields of an entry.
+pub(crate) fn marked_directory(cluster: &Value) -> Option<&Path> {
+    Some(Path::new(mark_field(cluster, "/extension/dataDir"))).filter(|path| path.is_absolute())
 }
 
 /// `usual`, and then the names to take while others have it. Endless.
@@ -97,7 +102,11 @@ fn authorities(entry: &Value) -> String {
 }
 
 fn field<'a>(entry: &'a Value, pointer: &str) -> &'a str {
-    let mark = elements(&entry["cluster"]["extensions"]).iter().find(|one| one["name"] == MARK);
+    mark_field(&entry["cluster"], pointer)
+}
+
+fn mark_field<'a>(cluster: &'a Value, pointer: &str) -> &'a str {
+    let mark = elements(&cluster["extensions"]).iter().find(|one| one["name"] == MARK);
     mark.and_then(|mark| mark.pointer(pointer)?.as_str()).unwrap_or_default()
 }
 
@@ -123,6 +132,11 @@ pub fn read(path: &Path) -> anyhow::Result<Value> {
     };
     // A pipe can be read only once.
     ensure!(found.is_file(), "{} is not a regular file", path.display());
+    read_once(path)
+}
+
+/// Also reads a pipe.
+pub(crate) fn read_once(path: &Path) -> anyhow::Result<Value> {
     parse(&base::textfile::read(path)?).with_context(files::cannot("use", path))
 }
 

@@ -1,4 +1,4 @@
-//! Blocking calls of the Kubernetes API, with the credentials of a data directory.
+//! Blocking calls of the Kubernetes API, with the credentials of a data directory or of a user.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use anyhow::Context;
 use client::https::Kubeconfig;
 use serde_json::{Value, json};
 
+use crate::login::{Login, Selection};
 use crate::{data_dir, wait};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -32,14 +33,26 @@ pub struct Api {
 
 impl Api {
     pub fn of_server(path: &Path) -> anyhow::Result<Self> {
-        Self::open(&path.join(data_dir::KUBECONFIG))
+        Self::of_component(&path.join(data_dir::KUBECONFIG))
     }
 
     pub fn of_agent(path: &Path) -> anyhow::Result<Self> {
-        Self::open(&path.join(data_dir::AGENT_KUBECONFIG))
+        Self::of_component(&path.join(data_dir::AGENT_KUBECONFIG))
     }
 
+    /// With any kubeconfig that kubectl takes.
     pub fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
+        let selection = Selection::from_file(kubeconfig)?;
+        Self::with_login(&selection, selection.log_in(None)?)
+    }
+
+    pub fn with_login(selection: &Selection, login: Login) -> anyhow::Result<Self> {
+        let runtime = wait::runtime()?;
+        let client = runtime.block_on(async { selection.client(login) });
+        Ok(Self { client, runtime, timeout: REQUEST_TIMEOUT })
+    }
+
+    fn of_component(kubeconfig: &Path) -> anyhow::Result<Self> {
         let (runtime, kubeconfig) = (wait::runtime()?, Kubeconfig::read(kubeconfig)?);
         let client = runtime.block_on(async { kubeconfig.client("coracle") })?;
         Ok(Self { client, runtime, timeout: REQUEST_TIMEOUT })

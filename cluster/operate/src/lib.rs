@@ -13,6 +13,7 @@ pub mod image;
 pub mod inspect;
 mod install;
 mod instance;
+pub mod kubectl;
 pub mod node;
 pub mod registry;
 mod repository;

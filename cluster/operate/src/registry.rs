@@ -85,11 +85,12 @@ fn list(cluster: &LocalCluster, format: OutputFlag) -> anyhow::Result<()> {
 
 fn remove_unused(cluster: &LocalCluster, older_than: Duration) -> anyhow::Result<()> {
     let storage = open(cluster)?;
-    ensure!(
-        cluster.is_running(),
-        "only a running cluster tells which images it uses; start it, or remove {} to delete all",
-        storage.root().display()
-    );
+    if let Some(message) = cluster.stopped_message() {
+        anyhow::bail!(
+            "{message}. Only a running cluster tells which images it uses; to delete all, remove {}",
+            storage.root().display()
+        );
+    }
     // Before the lists: an image that is pushed and used meanwhile is in none of them.
     let limit = SystemTime::now().checked_sub(older_than).unwrap_or(SystemTime::UNIX_EPOCH);
     let (api, mut used) = (Api::of_server(&cluster.data_dir)?, BTreeSet::new());

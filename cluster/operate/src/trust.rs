@@ -19,12 +19,7 @@ pub struct Arguments {
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let cluster = arguments.choice.existing(Intent::Use)?;
-    ensure!(
-        cluster.is_running(),
-        "{cluster} is not running; start it with `coracle start {}`",
-        cluster.flag()
-    );
+    let cluster = arguments.choice.running(Intent::Use)?;
     let authority = read_authority(&cluster)?;
     // Whoever may write the Secret must not get the machine's trust for other sites.
     ensure!(

@@ -100,7 +100,7 @@ mod tests {
                 "--disable-admission-plugins=A",
                 "--enable-admission-plugins=B",
             ),
-            // What opens the cluster is not kept.
+            // Settings that open the cluster are not kept.
             ("--bind-address=0.0.0.0 --anonymous-auth --hardened=false", "--ingress", ""),
             ("--authorization-mode=RBAC,AlwaysAllow --insecure-port=1", "--ingress", ""),
         ] {

@@ -2,27 +2,30 @@
 
 use clap_complete::{Shell, generate};
 
-/// The first line of clap's function, in bash and in zsh.
+/// The first line of clap's function in zsh.
 const FUNCTION: &str = "\n_coracle() {\n";
 
-// bash splits words at `:` and `=`, and replaces only the last piece.
+// clap's script for bash has a megabyte, which each new shell would read. bash splits words at `:` and `=`, and replaces
+// only the last piece.
 const BASH: &str = r#"
-_coracle_names() {
+_coracle() {
     local line=${COMP_LINE:0:COMP_POINT} words names name typed
     read -ra words <<<"$line"
     [[ $line == *[[:space:]] ]] && words+=("")
-    names=$("${words[0]}" __complete "${words[@]:1}" 2>/dev/null) || return 1
-    typed=${words[${#words[@]}-1]#--*=}
     COMPREPLY=()
+    if names=$("${words[0]}" __complete "${words[@]:1}" 2>/dev/null); then
+        compopt +o default +o bashdefault 2>/dev/null
+    else
+        names=$("${words[0]}" __complete-words "${words[@]:1}" 2>/dev/null)
+    fi
+    typed=${words[${#words[@]}-1]#--*=}
     while IFS= read -r name; do
-        [[ -n $name && $name == "$typed"* ]] && COMPREPLY+=("${name:${#typed}-${#1}}")
+        [[ -n $name && $name == "$typed"* ]] && COMPREPLY+=("${name:${#typed}-${#2}}")
     done <<<"$names"
-    compopt +o default +o bashdefault 2>/dev/null
     return 0
 }
 
-_coracle() {
-    _coracle_names "$2" && return
+complete -F _coracle -o bashdefault -o default coracle
 "#;
 
 const ZSH: &str = r#"
@@ -45,7 +48,7 @@ function __fish_coracle_names
     command $words[1] __complete $words[2..-1] "$typed" 2>/dev/null
 end
 complete -c coracle -n '__fish_coracle_names >/dev/null' -f -a '(__fish_coracle_names)'
-complete -c coracle -n '__fish_coracle_names >/dev/null' -l cluster -l node -x -a '(__fish_coracle_names)'
+complete -c coracle -n '__fish_coracle_names >/dev/null' -l cluster -l node -l runtime -l namespace -x -a '(__fish_coracle_names)'
 "#;
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -70,7 +73,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         String::from_utf8(script)
     };
     let script = match arguments.shell {
-        SupportedShell::Bash => generated(Shell::Bash)?.replacen(FUNCTION, BASH, 1),
+        SupportedShell::Bash => BASH.to_owned(),
         SupportedShell::Zsh => generated(Shell::Zsh)?.replacen(FUNCTION, ZSH, 1),
         SupportedShell::Fish => generated(Shell::Fish)? + FISH,
     };

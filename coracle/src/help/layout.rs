@@ -7,14 +7,14 @@ use super::upstream;
 
 /// The commands, separated by spaces. The first screen has the first [`COMMON_GROUPS`], and `--help-all` all.
 pub const GROUPS: [(&str, &str); 8] = [
-    ("Everyday", "up down start ls rm status dashboard logs history undo doctor image"),
+    ("Everyday", "up down start ls rm kubectl status dashboard logs history undo doctor image"),
     ("Testing", "run envtest"),
-    ("Servers", "server agent install backup restore ctl"),
+    ("Servers", "server agent backup restore ctl"),
     (
         "More for clusters",
         "node port config registry trust explain crictl bundle clean test test-cluster",
     ),
-    ("More for servers", "upgrade token import export uninstall witness salvage certs"),
+    ("More for servers", "install upgrade token import export uninstall witness salvage certs"),
     ("kubeadm's, kind's and kubeasz's commands", "init join reset kind cluster"),
     ("Single components", "store apiserver controller-manager scheduler kubelet proxy dns network"),
     ("This program", "completion version"),

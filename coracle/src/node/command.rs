@@ -27,6 +27,11 @@ pub enum Command {
     /// Each problem comes with its reason and a command that shows details. The exit code is 0 if the cluster
     /// runs with warnings at most, and 1 if something is broken or it does not run.
     Status(status::StatusArguments),
+    /// Run kubectl on a cluster
+    ///
+    /// It runs the kubectl on PATH. If there is none, it fetches the official one once into ~/.cache/coracle, through
+    /// $HTTPS_PROXY and from $CORACLE_KUBECTL_MIRROR if these are set.
+    Kubectl(operate::kubectl::Arguments),
     /// Print the log of a cluster, or of one of its components
     ///
     /// Works for a cluster in the background, under systemd or in another terminal. `kubectl logs` prints the
@@ -174,6 +179,7 @@ pub fn run(command: Command, log: &LogOptions) -> ExitCode {
             Ok(code) => return code,
             Err(error) => Err(error),
         },
+        Command::Kubectl(arguments) => operate::kubectl::run(&arguments),
         Command::Logs(arguments) => logs::run(&arguments),
         Command::Bundle(arguments) => bundle::run(&arguments),
         Command::Server(arguments) => match arguments.command {

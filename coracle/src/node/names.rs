@@ -19,13 +19,8 @@ enum Kind {
 
 /// Prints the names, and leaves the choice among them to the shell. Fails if the word is no name.
 pub fn run(words: &[OsString]) -> ExitCode {
-    let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    // `--cluster=dev` as two words.
-    let words = words.iter().flat_map(|word| match word.starts_with("--") {
-        true => word.splitn(2, '=').collect::<Vec<_>>(),
-        false => vec![word.as_str()],
-    });
-    let words: Vec<&str> = words.collect();
+    let words = crate::completion::split(words);
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let Some(kind) = wanted(&crate::cli::description(), &words) else { return ExitCode::FAILURE };
     // A prompt is no place for errors: the command itself will tell them.
     names(kind, &words).unwrap_or_default().iter().for_each(|name| println!("{name}"));
@@ -42,7 +37,7 @@ fn wanted(root: &clap::Command, words: &[&str]) -> Option<Kind> {
         (Some(Some("cluster")), ..) => Some(Kind::Cluster),
         (Some(Some("node")), ..) => Some(Kind::Node),
         (Some(_), ..) => None,
-        (None, "start" | "down" | "rm", 0) => Some(Kind::Cluster),
+        (None, "start" | "down" | "rm" | "status", 0) => Some(Kind::Cluster),
         (None, "node stop" | "node start" | "node rm", 0) => Some(Kind::Node),
         (None, "image rm", _) | (None, "image export", 0) => Some(Kind::Image),
         (None, "logs", 0) => Some(Kind::Part),

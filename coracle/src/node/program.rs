@@ -34,7 +34,8 @@ pub fn run_by_name(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
         "ezctl" => Some(operations::run_ezctl(arguments.to_vec())),
         "k3s" => Some(exit::of_result(run_k3s(arguments))),
         // Installers of k3s link these names to its binary.
-        "crictl" | "ctr" | "kubectl" => {
+        "kubectl" => Some(exit::of_result(compat::k3s::run_kubectl(&arguments[1..]))),
+        "crictl" | "ctr" => {
             let command = ["k3s", name].map(OsString::from);
             Some(exit::of_result(run_k3s(&[&command[..], &arguments[1..]].concat())))
         }

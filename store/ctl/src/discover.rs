@@ -40,13 +40,24 @@ pub struct Choice {
     pub data_dir: PathBuf,
     /// Tells the user which cluster is taken, and why. `None` if there is only one.
     pub message: Option<String>,
+    /// Tells the user that it is stopped, and how to start it. `None` if it runs or does not exist.
+    pub stopped: Option<String>,
+    /// True if it is kubectl's current context.
+    pub is_shown: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     Keeps,
+    /// The command may write.
+    Writes,
+    /// The command saves a snapshot.
+    Saves,
     /// The command removes something, and is refused if the cluster is in doubt.
     Removes,
+    /// Any command that cannot tell its choice, as under the name `etcdctl`. It stays with the default cluster while
+    /// that runs, as the stock program stays with its default endpoint.
+    Unannounced,
 }
 
 /// The search of one command.
@@ -61,6 +72,9 @@ impl Finder<'_> {
     pub fn named(&self, global: &Global) -> anyhow::Result<Option<Found>> {
         let (name, path) = (global.cluster_name.as_deref(), global.cluster_dir.as_deref());
         let Some(choice) = self.clusters.named(name, path)? else { return Ok(None) };
+        if let Some(stopped) = choice.stopped {
+            anyhow::bail!(stopped);
+        }
         let found = self.take(&choice, global)?.with_context(|| {
             format!("no cluster runs in {}: it has no run.json", choice.data_dir.display())
         })?;
@@ -70,21 +84,32 @@ impl Finder<'_> {
     /// Looks beside `$KUBECONFIG`, then by the binary's rule, then for any other running cluster of this
     /// user. A choice between several others is an error.
     pub fn unnamed(&self, global: &Global) -> anyhow::Result<Option<Found>> {
-        let kubeconfigs = std::env::var_os("KUBECONFIG").unwrap_or_default();
-        for path in std::env::split_paths(&kubeconfigs) {
-            let Some(directory) = path.parent() else { continue };
-            if let Some(found) = self.take(&at(directory, "beside $KUBECONFIG"), global)? {
-                return Ok(Some(found));
+        let list = std::env::var_os("KUBECONFIG").unwrap_or_default();
+        let kubeconfigs: Vec<PathBuf> = std::env::split_paths(&list).collect();
+        // Among several files, only the current context tells which one kubectl uses.
+        if kubeconfigs.len() == 1 || !self.is_speaking(global) {
+            for directory in kubeconfigs.iter().filter_map(|path| path.parent()) {
+                if let Some(found) = self.take(&at(directory, "beside $KUBECONFIG"), global)? {
+                    return Ok(Some(found));
+                }
             }
         }
-        let effect = if self.is_speaking(global) { self.effect } else { Effect::Keeps };
-        if let Some(choice) = self.clusters.usual(effect)?
-            && let Some(found) = self.take(&choice, global)?
+        let effect = if self.is_speaking(global) { self.effect } else { Effect::Unannounced };
+        let usual = self.clusters.usual(effect)?;
+        if let Some(choice) = usual.as_ref().filter(|choice| choice.stopped.is_none())
+            && let Some(found) = self.take(choice, global)?
         {
             return Ok(Some(found));
         }
-        match &running()[..] {
-            [] => Ok(None),
+        let is_shown = usual.as_ref().is_some_and(|choice| choice.is_shown);
+        let stopped = usual.and_then(|choice| choice.stopped).filter(|_| self.is_speaking(global));
+        // Scripts stop the default cluster, and then talk to a store or a cluster that they have started elsewhere.
+        let others = if is_shown && stopped.is_some() { Vec::new() } else { running() };
+        match &others[..] {
+            [] => match stopped.filter(|_| !is_default_endpoint_open()) {
+                Some(stopped) => Err(anyhow::Error::msg(stopped)),
+                None => Ok(None),
+            },
             [directory] => self.take(&at(directory, "the only one that runs"), global),
             several => Err(ambiguous(several).into()),
         }
@@ -109,7 +134,16 @@ impl Finder<'_> {
 
 fn at(directory: &Path, reason: &str) -> Choice {
     let message = format!("using the cluster in {} ({reason})", directory.display());
-    Choice { data_dir: directory.to_owned(), message: Some(message) }
+    Choice {
+        data_dir: directory.to_owned(),
+        message: Some(message),
+        stopped: None,
+        is_shown: false,
+    }
+}
+
+fn is_default_endpoint_open() -> bool {
+    std::net::TcpStream::connect(crate::connect::DEFAULT_ENDPOINT).is_ok()
 }
 
 fn ambiguous(directories: &[PathBuf]) -> Usage {

@@ -58,7 +58,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         key_algorithm: key_algorithm(call)?,
         lifetime: lifetime(call, VALIDITY_PERIOD)?,
     };
-    let layout = existing(call, Effect::Keeps)?;
+    let layout = existing(call, Effect::Renews)?;
     match directory {
         Some(directory) => {
             write_requests(&layout, selection, &options, directory, call.flags.is_on(FORCE))

@@ -1,13 +1,12 @@
 //! The part of the cluster's diagnosis that bears on a pod or a URL.
 
-use std::path::Path;
-
 use diagnosis::fields::{elements, text};
 use diagnosis::read::{METADATA_LIST, Source};
-use diagnosis::{Commands, Kind, Problem, Rank, Reference, State, Unchecked, diagnose, read};
+use diagnosis::{Kind, Problem, Rank, Reference, State, Unchecked, diagnose, read};
 use jiff::Timestamp;
-use local::kubernetes::Api;
 use serde_json::{Value, json};
+
+use super::Access;
 
 const MAX_PROBLEMS: usize = 20;
 /// A pod, its Job and that one's CronJob are the longest chain of built-in owners.
@@ -24,13 +23,12 @@ impl Relevant {
     /// The problems of the objects and their owners, and those of the cluster below them. `home` is the namespace for
     /// a user who may not read all.
     pub fn read(
-        kubeconfig: &Path,
+        access: &Access,
         home: &str,
         objects: impl FnOnce(&State) -> Vec<Reference>,
     ) -> Self {
         let now = Timestamp::now();
-        let outcome =
-            Api::open(kubeconfig).and_then(|api| Ok(read::state(&api, scope(&api, home)?, now)?));
+        let outcome = access.api().and_then(|api| Ok(read::state(&api, scope(&api, home)?, now)?));
         let state = match outcome {
             Ok(state) => state,
             Err(error) => {
@@ -45,7 +43,7 @@ impl Relevant {
                 std::iter::successors(Some(object), |object| owner(&state, object)).take(MAX_CHAIN),
             );
         }
-        let mut found = diagnose(&state, &Commands::with_kubeconfig(kubeconfig), now);
+        let mut found = diagnose(&state, &access.commands, now);
         found.problems.retain(|problem| {
             problem.rank == Rank::Cluster || concerned.iter().any(|object| problem.concerns(object))
         });

@@ -1,31 +1,29 @@
 //! `coracle explain URL`: the Ingress or the route that takes a request, and why it fails.
 
-use std::path::Path;
-
 use anyhow::{Context, bail, ensure};
 use axum::http::{Request, Uri};
-use client::https::Kubeconfig;
 use diagnosis::{Kind, Reference, State};
 use local::exit::Usage;
 use local::output::{self, printable};
 use proxy::edge::{self, Explanation};
 
-use super::{Arguments, Relevant, kubeconfig, listing};
+use super::{Access, Arguments, Relevant, listing};
 
 /// Fails if the request would.
 pub fn explain(arguments: &Arguments, url: &Uri) -> anyhow::Result<()> {
-    let (request, path) = (request(arguments, url)?, kubeconfig(arguments)?);
+    let request = request(arguments, url)?;
+    let access = Access::choose(arguments.kubeconfig.as_deref(), &arguments.choice)?;
     let traced = listing(async {
-        let client = Kubeconfig::read(&path).context("--kubeconfig")?.client("coracle")?;
+        let client = access.client();
         edge::explain(&client, request).await.context("cannot list the pods of kube-system")
     });
     let explanation = match traced {
-        Err(error) if is_forbidden(&error) => return untraced(arguments, &path),
+        Err(error) if is_forbidden(&error) => return untraced(arguments, &access),
         traced => traced?,
     };
     let named = named_objects(&explanation);
     let home = named.last().map_or(&arguments.namespace, |it| &it.namespace);
-    let relevant = Relevant::read(&path, home, |_| named.clone());
+    let relevant = Relevant::read(&access, home, |_| named.clone());
     if arguments.format.is_json() {
         output::json(&relevant.added_to(serde_json::to_value(&explanation)?))?;
     } else {
@@ -41,9 +39,9 @@ fn is_forbidden(error: &anyhow::Error) -> bool {
 }
 
 /// Shows the problems of one namespace's routes. It fails, because a route of any other may take the request.
-fn untraced(arguments: &Arguments, kubeconfig: &Path) -> anyhow::Result<()> {
+fn untraced(arguments: &Arguments, access: &Access) -> anyhow::Result<()> {
     let home = &arguments.namespace;
-    let relevant = Relevant::read(kubeconfig, home, |state| routes(state, home));
+    let relevant = Relevant::read(access, home, |state| routes(state, home));
     if arguments.format.is_json() {
         output::json(&relevant.added_to(serde_json::json!({"ways": [], "faults": []})))?;
     } else {

@@ -1,5 +1,6 @@
 //! Performs a command line of k3s.
 
+use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,7 +20,7 @@ This is Coracle, not k3s. Under this name it takes k3s's commands:
 
   server, agent            coracle server or agent, with k3s's config.yaml and defaults
   server --cluster-reset   coracle server recover, or with a snapshot coracle restore
-  kubectl, crictl          the program on PATH, for this host's cluster
+  kubectl, crictl          coracle kubectl or crictl, for this host's cluster
   ctr images               coracle image: import, export, ls, pull and rm
   etcd-snapshot save, ls   coracle backup
   token                    coracle token
@@ -69,12 +70,14 @@ fn exec(command: &mut Command) -> anyhow::Result<()> {
     Err(error).with_context(files::cannot("run", Path::new(command.get_program())))
 }
 
+/// Under the name `kubectl`, which also the install script gives to Coracle on a host without k3s's files.
+pub fn run_kubectl(words: &[OsString]) -> anyhow::Result<()> {
+    operate::kubectl::run_by_name(words, host::k3s_kubeconfig())
+}
+
 fn kubectl(words: &[String]) -> anyhow::Result<()> {
-    let program = operate::node::real_program::find("kubectl")
-        .context("this is Coracle, which has no kubectl of its own; install kubectl on PATH")?;
-    exec(
-        Command::new(program).args(words).envs(host::kubeconfig().map(|path| ("KUBECONFIG", path))),
-    )
+    let words: Vec<OsString> = words.iter().map(OsString::from).collect();
+    operate::kubectl::run_by_name(&words, host::kubeconfig())
 }
 
 fn serve(mut line: Vec<String>, directory: Option<&str>) -> anyhow::Result<()> {

@@ -62,11 +62,18 @@ pub fn k3s_directory(data_dir: &Path) -> PathBuf {
 
 /// The kubeconfig for `k3s kubectl`, unless the variable names one.
 pub fn kubeconfig() -> Option<PathBuf> {
-    if variable("KUBECONFIG").is_some() || variable(confinement::VARIABLE).is_some() {
-        return None;
-    }
+    let own = || Some(data_directory(None).ok()?.join(data_dir::KUBECONFIG));
+    k3s_kubeconfig().or_else(|| own().filter(|path| !is_chosen_already() && path.exists()))
+}
+
+/// The kubeconfig at one of k3s's places, unless the variable names one.
+pub fn k3s_kubeconfig() -> Option<PathBuf> {
     let rootless =
         std::env::home_dir().filter(|_| !is_root()).map(|home| home.join(k3s::ROOTLESS_KUBECONFIG));
-    let own = data_directory(None).ok().map(|path| path.join(data_dir::KUBECONFIG));
-    [rootless, Some(k3s::KUBECONFIG.into()), own].into_iter().flatten().find(|path| path.exists())
+    let mut places = rootless.into_iter().chain([k3s::KUBECONFIG.into()]);
+    places.find(|path| !is_chosen_already() && path.exists())
+}
+
+fn is_chosen_already() -> bool {
+    variable("KUBECONFIG").is_some() || variable(confinement::VARIABLE).is_some()
 }

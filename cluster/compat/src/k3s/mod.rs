@@ -5,4 +5,4 @@ mod host;
 mod reset;
 mod words;
 
-pub use self::command::run;
+pub use self::command::{run, run_kubectl};

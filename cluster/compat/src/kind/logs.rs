@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use local::choice::LocalCluster;
 use local::files;
 use local::kubernetes::{Api, elements, text};
@@ -31,7 +31,7 @@ pub(super) fn export(call: &Call, name: &str, directory: Option<&Path>) -> anyho
 }
 
 fn write_containers(cluster: &LocalCluster, directory: &Path) -> anyhow::Result<()> {
-    ensure!(cluster.is_running(), "the cluster does not run");
+    cluster.require_running()?;
     let api = Api::of_server(&cluster.data_dir)?;
     let nodes = local::nodes::list(cluster)?;
     let mut outcome = Ok(());

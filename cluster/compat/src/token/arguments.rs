@@ -96,11 +96,13 @@ impl Arguments {
         }
         let chosen = self.choice.decide(match self.command {
             Command::Delete { .. } | Command::Rotate(_) => Intent::Disrupt,
-            Command::Create(_) | Command::List { .. } | Command::Generate => Intent::Use,
+            Command::Create(_) => Intent::Change,
+            Command::List { .. } | Command::Generate => Intent::Use,
         })?;
         let path = chosen.cluster.kubeconfig();
         if path.exists() {
-            return Ok(chosen.announce().kubeconfig());
+            let cluster = chosen.announce();
+            return cluster.require_api().map(|()| cluster.kubeconfig());
         }
         let path = path.display();
         Err(Usage(format!("there is no {path}: name a kubeconfig with --kubeconfig, or the cluster with --cluster or --data-dir")).into())

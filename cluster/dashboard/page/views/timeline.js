@@ -128,7 +128,7 @@ export function timelineView() {
     element("div", "filters", searchField(), namespaceMenu(changes?.items), menu("only", "Entries", KINDS), goBack),
     error && warning(`Changes cannot be listed: ${error}`),
     changes?.recording === false &&
-      warning("This cluster does not record changes. To see and undo them, run: coracle cluster set NAME -- --history"),
+      warning("This cluster does not record changes. To see and undo them, run: coracle cluster set -- --history"),
     ...days(shown),
     shown.length === 0 && (changes || error ? nothing : loading()),
     more || (hasOlder && button("more link", "Load older changes", () => list.fetchOlder())),

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use diagnosis::read::{Error, JSON, Source};
 use http::Method;
+use local::login::Login;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-use super::Login;
 use super::server::{Answer, Server, failed, within};
 
 const TIMEOUT: Duration = Duration::from_secs(30);

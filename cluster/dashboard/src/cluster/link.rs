@@ -13,10 +13,9 @@ use diagnosis::read::{Error, METADATA_LIST};
 use futures::FutureExt;
 use futures::future::select_ok;
 use http::Method;
-use jiff::Timestamp;
+use local::login::Credential;
 use serde_json::json;
 
-use super::Login;
 use super::server::{Server, within};
 use crate::shared::Shared;
 
@@ -35,9 +34,8 @@ pub async fn keep(shared: Arc<Shared>) {
         let mut outcome = Ok(());
         if let Err(error) = probe(&shared, &server).await {
             let mut issued = server.login.issued.clone();
-            let expires = issued.as_ref().and_then(|credential| credential.expires);
             let is_stale =
-                error.code() == Some(401) || expires.is_some_and(|time| time < Timestamp::now());
+                error.code() == Some(401) || issued.as_ref().is_some_and(Credential::has_expired);
             if is_stale && renewed.is_none_or(|time| time.elapsed() > PLUGIN_INTERVAL) {
                 issued = None;
                 renewed = Some(Instant::now());
@@ -82,12 +80,9 @@ async fn probe(shared: &Shared, server: &Server) -> Result<(), Error> {
 
 /// The kubeconfig is read again, since a restart or a rotation may have changed it. Each server has to show a
 /// certificate of the cluster's authority before it gets the credentials.
-async fn reconnect(
-    shared: &Shared,
-    issued: Option<super::plugin::Credential>,
-) -> anyhow::Result<()> {
-    let chosen = shared.chosen.clone();
-    let login = base::task::spawn_blocking(move || Login::read(&chosen, issued)).await??;
+async fn reconnect(shared: &Shared, issued: Option<Credential>) -> anyhow::Result<()> {
+    let selection = shared.chosen.selection.clone();
+    let login = base::task::spawn_blocking(move || selection.reread()?.log_in(issued)).await??;
     let mut urls = shared.api.listed.borrow().clone();
     urls.retain(|url| login.is_pinned && *url != login.url);
     urls.insert(0, login.url.clone());

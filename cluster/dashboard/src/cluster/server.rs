@@ -9,10 +9,9 @@ use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{Method, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
+use local::login::Login;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
-
-use super::Login;
 
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Silence after which a read from a retired server ends. A list that is merely slow thus goes on.
@@ -60,6 +59,7 @@ impl Server {
             .method(method)
             .uri(format!("{}{path}", self.url))
             .header(ACCEPT, accept)
+            .header(client::https::SERVERS_HEADER, "?")
             .header(CONTENT_TYPE, "application/json")
             .body(Full::new(Bytes::from(body)))
             .map_err(failed)?;

@@ -1,17 +1,18 @@
 //! The target of kubectl's current context.
-//!
-//! The client's reader does not serve here: it takes one file, and refuses users that it cannot act as.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::flags::variable;
-use crate::kubernetes::{elements, text};
-use crate::{files, kubeconfig};
+use crate::kubeconfig;
+use crate::kubernetes::text;
+use crate::login::Kubeconfigs;
 
 pub(super) struct Context {
     server: String,
     /// PEM.
     authorities: String,
+    /// The data directory for which Coracle has written its cluster.
+    pub data_dir: Option<PathBuf>,
 }
 
 /// The files that kubectl reads.
@@ -30,30 +31,19 @@ pub fn kubeconfigs() -> Vec<PathBuf> {
 }
 
 impl Context {
-    /// Merges as kubectl does: the first file that has an entry wins. Files that cannot be read name no
-    /// cluster; kubectl reports them.
-    pub(super) fn current(paths: &[PathBuf]) -> Option<Self> {
-        let configs = Vec::from_iter(
-            paths.iter().filter_map(|path| Some((path, kubeconfig::read(path).ok()?))),
-        );
-        let entry = |list: &str, name: &str| {
-            configs.iter().find_map(|(path, config)| {
-                let entry = elements(&config[list]).iter().find(|entry| entry["name"] == name)?;
-                Some((*path, entry))
-            })
-        };
-        let mut names = configs.iter().map(|(_, config)| text(config, "/current-context"));
-        let (_, context) = entry("contexts", names.find(|name| !name.is_empty())?)?;
-        let (path, cluster) = entry("clusters", text(context, "/context/cluster"))?;
-        let authorities = match text(cluster, "/cluster/certificate-authority-data") {
-            "" => {
-                let file = text(cluster, "/cluster/certificate-authority");
-                base::textfile::read(&files::parent(path).join(file)).ok()?
-            }
-            data => certs::kubeconfig::decode_pem("the CA", data).ok()?,
-        };
-        let server = text(cluster, "/cluster/server").trim_end_matches('/');
-        Some(Self { server: server.replace("//localhost:", "//127.0.0.1:"), authorities })
+    pub(super) fn current(configs: &Kubeconfigs) -> Option<Self> {
+        Self::named(configs, configs.current_context()?)
+    }
+
+    pub(super) fn named(configs: &Kubeconfigs, name: &str) -> Option<Self> {
+        let context = configs.find("context", name)?;
+        let cluster = configs.find("cluster", text(context.fields, "/cluster"))?;
+        let server = text(cluster.fields, "/server").trim_end_matches('/');
+        Some(Self {
+            server: server.replace("//localhost:", "//127.0.0.1:"),
+            authorities: cluster.pem("certificate-authority").ok()??,
+            data_dir: kubeconfig::marked_directory(cluster.fields).map(Path::to_owned),
+        })
     }
 
     pub(super) fn matches(&self, other: &Self) -> bool {

@@ -1,13 +1,14 @@
 //! The flags and variables that name a cluster.
 
 use std::ffi::OsString;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 
 use super::confinement;
 use super::local::{LocalCluster, Places, parse_name, unnamed};
-use super::rule::{self, Chosen, Facts, Intent, Reason, State};
+use super::rule::{self, Chosen, Decision, Facts, Intent, Reason, State};
 use crate::{data_dir, files};
 
 pub const CLUSTER_VARIABLE: &str = "CORACLE_CLUSTER";
@@ -17,8 +18,8 @@ pub const DATA_DIR_VARIABLE: &str = "CORACLE_DATA_DIR";
 // here would become the help of the commands.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ClusterChoice {
-    /// Name of the cluster [default: $CORACLE_CLUSTER, else that of `coracle up` if it runs, else that
-    /// of kubectl's current context]
+    /// Name of the cluster [default: $CORACLE_CLUSTER, else that of kubectl's current context, else that
+    /// of `coracle up`]
     #[arg(long, global = true, value_name = "NAME", value_parser = parse_name)]
     pub cluster: Option<String>,
     /// Data directory of the cluster, in place of its name [default: $CORACLE_DATA_DIR]
@@ -46,10 +47,22 @@ impl ClusterChoice {
         Ok(chosen.announce())
     }
 
-    /// Chooses without a word. The directory need not exist, but a name other than `coracle` must.
+    /// As [`Self::existing`], and refuses a cluster that is stopped.
+    pub fn running(&self, intent: Intent) -> anyhow::Result<LocalCluster> {
+        let cluster = self.existing(intent)?;
+        cluster.require_running().map(|()| cluster)
+    }
+
+    /// Chooses without a word, unless it has to ask. The directory need not exist, but a name other than `coracle` must.
     pub fn decide(&self, intent: Intent) -> anyhow::Result<Chosen> {
         let Some((cluster, reason)) = self.explicit()? else {
-            let chosen = rule::decide(survey(&Places::of_user()?)?, intent)?;
+            let chosen = match rule::decide(survey(&Places::of_user()?)?, intent)? {
+                Decision::Settled(chosen) => chosen,
+                Decision::Open { likely, other } => ask(likely, other)?,
+            };
+            if intent == Intent::Destroy && chosen.is_known_by_mark_alone() {
+                return self.named_or_default();
+            }
             return Ok(chosen.or_service(intent));
         };
         Ok(Chosen { cluster, reason, warning: None })
@@ -108,10 +121,23 @@ impl ClusterChoice {
 }
 
 impl Chosen {
+    /// True for a directory of `--data-dir` to which only kubectl's context leads. It is the user's own place, so a
+    /// command that destroys has to name it.
+    fn is_known_by_mark_alone(&self) -> bool {
+        let is_beside =
+            |file: &PathBuf| files::is_same(files::parent(file), &self.cluster.data_dir);
+        self.reason == Reason::Context
+            && self.cluster.name.is_none()
+            && !super::kubeconfigs().iter().any(is_beside)
+    }
+
     /// Takes the host's service in the place of a default that has no cluster. A script that cleans up after a failed
     /// `up` must not hit the service, so this is only for commands that read or add.
     fn or_service(self, intent: Intent) -> Self {
-        if intent != Intent::Use || self.reason != Reason::Default || self.cluster.exists() {
+        if matches!(intent, Intent::Disrupt | Intent::Destroy)
+            || self.reason != Reason::Default
+            || self.cluster.exists()
+        {
             return self;
         }
         match crate::service::unit::directory_of_host().filter(|path| data_dir::exists(path)) {
@@ -182,6 +208,11 @@ fn find(places: &Places, name: &str) -> anyhow::Result<LocalCluster> {
     if cluster == places.of_up() || places.list()?.contains(&cluster) {
         return Ok(cluster);
     }
+    // kind's `delete cluster` is our `rm` with an argument.
+    ensure!(
+        !matches!(name, "cluster" | "clusters"),
+        "there is no cluster called {name}; leave that word out, as in `coracle rm`"
+    );
     bail!("there is no cluster {name}; {}", hint(places)?)
 }
 
@@ -208,7 +239,29 @@ fn survey(places: &Places) -> anyhow::Result<Facts> {
         (false, false) => State::Absent,
     };
     let running = places.list()?.into_iter().find(|other| *other != up && other.is_running());
-    Ok(Facts { up, state_of_up, context: places.of_current_context()?, running })
+    let context = places.of_current_context()?;
+    let is_context_running = context.as_ref().is_some_and(LocalCluster::is_running);
+    let can_ask = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
+    Ok(Facts { up, state_of_up, context, is_context_running, running, can_ask })
+}
+
+/// Lets the user choose between two clusters. Any other answer ends the command, since it may be the next line of a
+/// pasted block.
+fn ask(likely: Chosen, other: LocalCluster) -> anyhow::Result<Chosen> {
+    eprintln!(
+        "Which cluster do you mean?\n  1  {} ({})\n  2  {other}",
+        likely.cluster, likely.reason
+    );
+    eprint!("Number [1]: ");
+    let answer = std::io::stdin().lines().next().transpose()?;
+    let cluster = match answer.as_deref().map(str::trim) {
+        Some("" | "1") => likely.cluster,
+        Some("2") => other,
+        _ => {
+            bail!("nothing was changed; choose with {} or {}", likely.cluster.flag(), other.flag())
+        }
+    };
+    Ok(Chosen { cluster, reason: Reason::Answer, warning: None })
 }
 
 #[cfg(test)]

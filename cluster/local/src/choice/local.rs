@@ -4,7 +4,9 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::context::{self, Context};
-use crate::{data_dir, files};
+use crate::login::Kubeconfigs;
+use crate::service::unit::Service;
+use crate::{data_dir, files, quote, sudo};
 
 /// Name of the cluster of `coracle up`, and of its context.
 pub const DEFAULT_NAME: &str = "coracle";
@@ -59,8 +61,45 @@ impl LocalCluster {
     pub fn flag(&self) -> String {
         match &self.name {
             Some(name) => format!("--cluster {name}"),
-            None => format!("--data-dir {}", self.data_dir.display()),
+            None => format!("--data-dir {}", quote(&self.data_dir.to_string_lossy())),
         }
+    }
+
+    /// The command that starts it again with its settings, for messages.
+    pub fn start_command(&self) -> String {
+        if let Some(service) = Service::of_directory(&self.data_dir) {
+            return service.unit.command("start");
+        }
+        let sudo = if sudo::SudoUser::of_process().is_some() { "sudo " } else { "" };
+        let directory = quote(&self.data_dir.to_string_lossy());
+        if data_dir::is_agent(&self.data_dir) {
+            format!("{sudo}coracle agent --data-dir {directory}  # with the flags that it had")
+        } else if data_dir::is_server(&self.data_dir) {
+            format!("{sudo}coracle server --data-dir {directory}  # with the flags that it had")
+        } else {
+            format!("{sudo}coracle start {}", self.flag())
+        }
+    }
+
+    /// The sentence with which all commands tell that it is stopped. `None` while it runs.
+    pub fn stopped_message(&self) -> Option<String> {
+        let message = || format!("{self} is stopped; `{}` starts it", self.start_command());
+        (!self.is_running()).then(message)
+    }
+
+    /// As [`Self::require_running`], for a command that goes through a context. That of a stopped server may name an
+    /// address at which the other servers answer.
+    pub fn require_api(&self) -> anyhow::Result<()> {
+        if data_dir::is_server(&self.data_dir)
+            && data_dir::lineage::has_other_servers(&self.data_dir)
+        {
+            return Ok(());
+        }
+        self.require_running()
+    }
+
+    pub fn require_running(&self) -> anyhow::Result<()> {
+        self.stopped_message().map_or(Ok(()), |message| Err(anyhow::Error::msg(message)))
     }
 
     /// The start of the command that changes its flags, for messages.
@@ -156,15 +195,27 @@ impl Places {
         self.of_kubeconfigs(&context::kubeconfigs())
     }
 
-    /// Server and authority decide, since a context can have any name.
     pub(super) fn of_kubeconfigs(&self, paths: &[PathBuf]) -> anyhow::Result<Option<LocalCluster>> {
-        let Some(current) = Context::current(paths) else { return Ok(None) };
+        let configs = Kubeconfigs::peek(paths);
+        configs.current_context().map_or(Ok(None), |name| self.of_context(&configs, name))
+    }
+
+    /// The cluster of this host at which a context points. Server and authority decide, since it can have any name.
+    pub fn of_context(
+        &self,
+        configs: &Kubeconfigs,
+        name: &str,
+    ) -> anyhow::Result<Option<LocalCluster>> {
+        let Some(context) = Context::named(configs, name) else { return Ok(None) };
+        let paths = configs.paths();
         let beside = paths.iter().map(|path| files::parent(path));
-        let beside = beside.filter(|path| data_dir::exists(path)).map(|path| self.at(path));
-        let mut clusters = beside.collect::<anyhow::Result<Vec<_>>>()?;
+        let hinted =
+            beside.chain(context.data_dir.as_deref()).filter(|path| data_dir::exists(path));
+        let mut clusters = hinted.map(|path| self.at(path)).collect::<anyhow::Result<Vec<_>>>()?;
         clusters.extend(self.list()?);
         clusters.retain(|cluster| {
-            Context::current(&[cluster.kubeconfig()]).is_some_and(|own| own.matches(&current))
+            let own = Context::current(&Kubeconfigs::peek(&[cluster.kubeconfig()]));
+            own.is_some_and(|own| own.matches(&context))
         });
         // A restored copy has the authority of its original, and may have had its port.
         Ok(clusters.into_iter().min_by_key(|cluster| !cluster.is_running()))

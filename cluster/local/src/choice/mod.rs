@@ -8,8 +8,10 @@ mod context;
 mod flags;
 mod local;
 mod rule;
+mod view;
 
 pub use self::context::kubeconfigs;
 pub use self::flags::{CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, variable};
 pub use self::local::{DEFAULT_NAME, LocalCluster, Places, parse_name};
 pub use self::rule::{ANNOUNCEMENT, Chosen, Intent, Reason};
+pub use self::view::View;

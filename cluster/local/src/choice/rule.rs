@@ -13,8 +13,13 @@ const IS_CURRENT: &str = "is kubectl's current context";
 /// The kind of a command, as far as the choice depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
-    /// It reads or adds; a doubt is a warning.
+    /// It reads; a doubt is a warning.
     Use,
+    /// It adds or changes something. A terminal is asked which of two running clusters is meant, and a script is warned.
+    Change,
+    /// It saves, restores or upgrades the cluster. As `Change`, but a script does not follow the context away from the cluster of
+    /// `coracle up`: a scheduled backup would save another cluster from then on, with success.
+    Save,
     /// It stops a running cluster, or removes something through its API; a doubt between running
     /// clusters is a refusal.
     Disrupt,
@@ -28,6 +33,8 @@ pub enum Reason {
     CommandLine,
     /// The variable of that name.
     Variable(&'static str),
+    /// The answer to a question.
+    Answer,
     UpRuns,
     Context,
     Service,
@@ -46,6 +53,7 @@ impl fmt::Display for Reason {
         match self {
             Self::CommandLine => f.write_str("named on the command line"),
             Self::Variable(name) => write!(f, "named by ${name}"),
+            Self::Answer => f.write_str("your answer"),
             Self::UpRuns => f.write_str("the running cluster of `coracle up`"),
             Self::Context => f.write_str("kubectl's current context"),
             Self::Service => f.write_str("this host's service"),
@@ -81,13 +89,28 @@ pub(super) struct Facts {
     pub state_of_up: State,
     /// The cluster of kubectl's current context.
     pub context: Option<LocalCluster>,
+    pub is_context_running: bool,
     /// A running cluster other than that of `up`.
     pub running: Option<LocalCluster>,
+    /// True if a person at a terminal can answer a question.
+    pub can_ask: bool,
 }
 
-pub(super) fn decide(facts: Facts, intent: Intent) -> anyhow::Result<Chosen> {
-    let Facts { up, state_of_up, context, running } = facts;
+pub(super) enum Decision {
+    Settled(Chosen),
+    /// The user has to confirm the choice, or take the other cluster.
+    Open {
+        likely: Chosen,
+        other: LocalCluster,
+    },
+}
+
+pub(super) fn decide(facts: Facts, intent: Intent) -> anyhow::Result<Decision> {
+    let Facts { up, state_of_up, context, is_context_running, running, can_ask } = facts;
     let (cluster, reason, rival) = match (state_of_up, context) {
+        (State::Running, Some(context)) if context != up && is_context_running => {
+            (context, Reason::Context, Some((up, "runs too")))
+        }
         (State::Running, context) => {
             let rival = context.filter(|context| *context != up);
             (up, Reason::UpRuns, rival.map(|rival| (rival, IS_CURRENT)))
@@ -101,9 +124,16 @@ pub(super) fn decide(facts: Facts, intent: Intent) -> anyhow::Result<Chosen> {
             (up, Reason::Default, running.map(|rival| (rival, "runs")))
         }
     };
-    let Some((rival, claim)) = rival else { return Ok(Chosen { cluster, reason, warning: None }) };
+    let Some((rival, claim)) = rival else {
+        return Ok(Decision::Settled(Chosen { cluster, reason, warning: None }));
+    };
+    if can_ask && state_of_up == State::Running && matches!(intent, Intent::Change | Intent::Save) {
+        let likely = Chosen { cluster, reason, warning: None };
+        return Ok(Decision::Open { likely, other: rival });
+    }
     let is_at_risk = match intent {
-        Intent::Use => false,
+        Intent::Use | Intent::Change => false,
+        Intent::Save => reason == Reason::Context,
         Intent::Disrupt => state_of_up == State::Running,
         Intent::Destroy => state_of_up != State::Absent,
     };
@@ -114,7 +144,7 @@ pub(super) fn decide(facts: Facts, intent: Intent) -> anyhow::Result<Chosen> {
              choose with {first} or {second}"
         );
     }
-    Ok(Chosen { cluster, reason, warning: Some(warning(&rival, claim)) })
+    Ok(Decision::Settled(Chosen { cluster, reason, warning: Some(warning(&rival, claim)) }))
 }
 
 /// The rule for a command that never follows the context.
@@ -138,37 +168,69 @@ mod tests {
         LocalCluster { name: Some(name.to_owned()), ..unnamed(format!("/{name}").into()) }
     }
 
+    /// The outcomes of all intents. A context that ends with `!` is stopped.
+    fn outcomes(
+        state_of_up: State,
+        context: Option<&str>,
+        running: Option<&str>,
+        can_ask: bool,
+    ) -> String {
+        let intents = [Intent::Use, Intent::Change, Intent::Save, Intent::Disrupt, Intent::Destroy];
+        let outcomes = intents.map(|intent| {
+            let facts = Facts {
+                up: cluster("up"),
+                state_of_up,
+                context: context.map(|name| cluster(name.trim_end_matches('!'))),
+                is_context_running: context.is_some_and(|name| !name.ends_with('!')),
+                running: running.map(cluster),
+                can_ask,
+            };
+            match decide(facts, intent) {
+                Ok(Decision::Settled(Chosen { cluster, warning, .. })) => {
+                    cluster.name.unwrap_or_default() + warning.map_or("", |_| "+warning")
+                }
+                Ok(Decision::Open { likely, .. }) => likely.cluster.name.unwrap_or_default() + "?",
+                Err(error) => {
+                    let error = error.to_string();
+                    assert!(error.contains("--cluster up") && error.contains("--cluster dev"));
+                    "refused".to_owned()
+                }
+            }
+        });
+        outcomes.join(" ")
+    }
+
     #[test]
     fn a_doubt_is_a_warning_for_a_use_and_a_refusal_for_a_destruction() {
-        // The state of `up`, the context, another running cluster; the outcomes of the intents.
+        let warned = ["up+warning"; 4].join(" ");
+        // The state of `up`, the context, another running cluster; the outcomes in a script.
         for (state_of_up, context, running, expected) in [
-            (Running, None, None, ["up", "up", "up"]),
-            (Running, None, Some("dev"), ["up", "up", "up"]),
-            (Running, Some("up"), Some("dev"), ["up", "up", "up"]),
-            (Running, Some("dev"), None, ["up, warned", "refused", "refused"]),
-            (Stopped, Some("dev"), Some("dev"), ["dev", "dev", "refused"]),
-            (Stopped, Some("up"), Some("dev"), ["up", "up", "up"]),
-            (Stopped, None, Some("dev"), ["up, warned", "up, warned", "refused"]),
-            (Stopped, None, None, ["up", "up", "up"]),
-            (Absent, Some("dev"), Some("other"), ["dev", "dev", "dev"]),
-            (Absent, None, Some("dev"), ["up, warned"; 3]),
-            (Absent, None, None, ["up", "up", "up"]),
+            (Running, None, None, "up up up up up"),
+            (Running, None, Some("dev"), "up up up up up"),
+            (Running, Some("up"), Some("dev"), "up up up up up"),
+            (Running, Some("dev"), Some("dev"), "dev+warning dev+warning refused refused refused"),
+            (Running, Some("dev!"), None, "up+warning up+warning up+warning refused refused"),
+            (Stopped, Some("dev"), Some("dev"), "dev dev dev dev refused"),
+            (Stopped, Some("up!"), Some("dev"), "up up up up up"),
+            (Stopped, None, Some("dev"), &format!("{warned} refused")),
+            (Stopped, None, None, "up up up up up"),
+            (Absent, Some("dev!"), Some("other"), "dev dev dev dev dev"),
+            (Absent, None, Some("dev"), &format!("{warned} up+warning")),
+            (Absent, None, None, "up up up up up"),
         ] {
-            let outcomes = [Intent::Use, Intent::Disrupt, Intent::Destroy].map(|intent| {
-                let (context, running) = (context.map(cluster), running.map(cluster));
-                match decide(Facts { up: cluster("up"), state_of_up, context, running }, intent) {
-                    Ok(Chosen { cluster, warning, .. }) => {
-                        let mark = warning.map_or("", |_| ", warned");
-                        format!("{}{mark}", cluster.name.unwrap_or_default())
-                    }
-                    Err(error) => {
-                        let error = error.to_string();
-                        assert!(error.contains("--cluster up") && error.contains("--cluster dev"));
-                        "refused".to_owned()
-                    }
-                }
-            });
-            assert_eq!(outcomes, expected, "{state_of_up:?} {context:?} {running:?}");
+            let found = outcomes(state_of_up, context, running, false);
+            assert_eq!(found, expected, "{state_of_up:?} {context:?} {running:?}");
+        }
+    }
+
+    #[test]
+    fn a_terminal_is_asked_before_a_change_or_a_save() {
+        for (context, expected) in [
+            ("dev", "dev+warning dev? dev? refused refused"),
+            ("dev!", "up+warning up? up? refused refused"),
+            ("up", "up up up up up"),
+        ] {
+            assert_eq!(outcomes(Running, Some(context), Some("dev"), true), expected, "{context}");
         }
     }
 }

@@ -96,7 +96,7 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
     let cluster = match arguments.every {
         // A service starts before its cluster, and must not take another for that reason.
         Some(_) => arguments.choice.named_or_default()?.announce(),
-        None => arguments.choice.existing(Intent::Use)?,
+        None => arguments.choice.existing(Intent::Save)?,
     };
     if arguments.extras.volumes {
         run_process::host::rootless::enter_for_files(&local::data_dir::runtime_path(

@@ -2,9 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::ensure;
-use local::choice::{LocalCluster, Places, parse_name};
+use anyhow::{bail, ensure};
+use local::choice::{ClusterChoice, Intent, LocalCluster, Places, View, kubeconfigs, parse_name};
+use local::exit::Usage;
 use local::kubernetes::text;
+use local::login::Kubeconfigs;
 use local::output::{self, OutputFlag};
 use local::progress::Progress;
 use local::{data_dir, quote};
@@ -116,8 +118,8 @@ impl MergeFlags {
 
 #[derive(Debug, clap::Args)]
 struct Change {
-    /// Name of the cluster; that of `coracle up` is called coracle
-    #[arg(value_parser = parse_name, required_unless_present = "data_dir")]
+    /// Name of the cluster; that of `coracle up` is called coracle [default: this host's only one]
+    #[arg(value_parser = parse_name)]
     name: Option<String>,
     /// Data directory of a cluster that has no name
     #[arg(long, value_name = "DIR", conflicts_with = "name")]
@@ -165,9 +167,10 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         }
         Command::List(format) => list(&places, *format),
         Command::Set(change) => {
-            let cluster = match &change.data_dir {
-                Some(path) => Cluster::new(places.at(path)?),
-                None => named(change.name.as_deref().expect("clap requires one of the two")),
+            let cluster = match (&change.data_dir, &change.name) {
+                (Some(path), _) => Cluster::new(places.at(path)?),
+                (None, Some(name)) => named(name),
+                (None, None) => Cluster::new(change.only_cluster(&places)?),
             };
             let _lock = cluster.lock()?;
             change.run(&cluster, host)
@@ -206,6 +209,27 @@ fn announce(cluster: &Cluster, started: &Started) {
 }
 
 impl Change {
+    /// The cluster for a command that names none. Events and warnings advise such a command, and may be another
+    /// cluster's, so any other that is in sight is a reason to refuse.
+    fn only_cluster(&self, places: &Places) -> anyhow::Result<LocalCluster> {
+        let chosen = ClusterChoice::default().decide(Intent::Use)?;
+        chosen.require()?;
+        let has_context = Kubeconfigs::peek(&kubeconfigs()).current_context().is_some();
+        let is_alone = places.list()?.iter().all(|other| *other == chosen.cluster)
+            && (!has_context || View::of_kubectl().cluster() == Some(&chosen.cluster));
+        let has_change = !self.flags.is_empty() || !self.unset.is_empty() || self.config.is_some();
+        if has_change && !is_alone && !chosen.reason.is_explicit() {
+            let flags: Vec<String> = self.flags.iter().map(|flag| quote(flag)).collect();
+            let flags =
+                if flags.is_empty() { String::new() } else { format!(" -- {}", flags.join(" ")) };
+            bail!(Usage(format!(
+                "several clusters could be meant; name one, as in `{}{flags}`",
+                chosen.cluster.set_command()
+            )));
+        }
+        Ok(chosen.announce())
+    }
+
     /// Prints the flags that the cluster has afterwards.
     fn run(&self, cluster: &Cluster, host: &Host) -> anyhow::Result<()> {
         let name = cluster.title();

@@ -13,6 +13,7 @@ use local::kubernetes::{elements, text};
 use local::{files, wait};
 use serde_json::{Value, json};
 
+use super::former_context;
 use super::named::Cluster;
 use super::saved::{Merge, Saved};
 
@@ -87,6 +88,10 @@ impl Cluster {
             let change = |config: &mut Value| {
                 add(config, &admin, &name);
                 if current == Current::Switch {
+                    // After `kind delete cluster`, kubectl has no context, as with kind.
+                    if chosen.context.is_none() {
+                        former_context::remember(config, &name);
+                    }
                     config["current-context"] = name.as_str().into();
                 }
             };
@@ -110,6 +115,11 @@ impl Cluster {
                 settings.with_rights_for(file, || {
                     edit(file, &seen, name, &|config| forget(config, name))
                 })?;
+                let left = settings.with_rights_for(file, || read(file))?;
+                let current = text(&left, "/current-context");
+                if seen["current-context"] == name && !current.is_empty() && current != name {
+                    eprintln!("note: the current context of {} is {current} again", file.display());
+                }
             } else if name == claim.usual {
                 eprintln!("note: {name} stays in {}: it is another cluster's", file.display());
             }
@@ -202,13 +212,15 @@ fn add(config: &mut Value, admin: &Value, name: &str) {
 }
 
 fn forget(config: &mut Value, name: &str) {
+    let former = former_context::hand_on(config, name);
     for key in LISTS {
         if let Some(Value::Array(list)) = config.get_mut(key) {
             list.retain(|entry| entry["name"] != name || key != "clusters" && !is_as_added(entry));
         }
     }
     if config["current-context"] == name && matches!(entries(config, name), [_, _, None]) {
-        config["current-context"] = "".into();
+        let former = former.filter(|former| entries(config, former)[2].is_some());
+        config["current-context"] = former.unwrap_or_default().into();
     }
 }
 

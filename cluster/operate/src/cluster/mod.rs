@@ -6,6 +6,7 @@ mod command;
 mod credentials;
 mod down;
 mod flags;
+mod former_context;
 mod kubeconfig;
 mod listing;
 mod named;

@@ -50,8 +50,11 @@ fn parse(text: &str) -> anyhow::Result<PublishedPort> {
 
 impl Ports {
     pub fn run(&self) -> anyhow::Result<()> {
-        let is_removal = matches!(self.command, PortCommand::Rm { .. });
-        let intent = if is_removal { Intent::Disrupt } else { Intent::Use };
+        let intent = match self.command {
+            PortCommand::Ls(_) => Intent::Use,
+            PortCommand::Add { .. } => Intent::Change,
+            PortCommand::Rm { .. } => Intent::Disrupt,
+        };
         let cluster = Cluster::new(self.choice.existing(intent)?);
         let _lock = cluster.lock()?;
         let former = cluster.published()?;

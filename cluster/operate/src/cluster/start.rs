@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use anyhow::{Context, anyhow, ensure};
+use local::interrupt::Interrupt;
 use local::progress::Progress;
 use local::systemd::logout_note_for;
 use local::{data_dir, files, process};
@@ -101,8 +103,12 @@ impl Cluster {
         let former = std::mem::replace(&mut settings.flags, saved_form(flags)?);
         settings.former_flags.get_or_insert(former);
         crate::backup::follow_move(&self.local.data_dir)?;
-        self.record_with(flags.clone(), &settings)?.check()?;
+        let record = self.record_with(flags.clone(), &settings)?;
+        record.check()?;
         self.require_own_process()?;
+        if data_dir::running(&self.local.data_dir).is_some() {
+            run::up::check_change(&record, &self.local.data_dir)?;
+        }
         eprintln!("the settings of cluster {} change: {difference}", self.title());
         if self.local.is_running() {
             if self.change_ports(flags)? {
@@ -172,7 +178,7 @@ impl Cluster {
         let record = self.record(settings)?;
         self.note_dropped(&record);
         command.args(record.command_line(&self.local.data_dir).0).current_dir("/");
-        let outcome = process::start(&mut command, log, &|| self.announcement().len() > 1);
+        let outcome = self.start_process(&mut command);
         let former = settings.former_flags.take();
         let Err(error) = outcome.with_context(|| format!("cannot start cluster {name}")) else {
             return Ok(());
@@ -181,6 +187,20 @@ impl Cluster {
         settings.flags = former;
         self.save(settings)?;
         Err(anyhow!("{error:#}\nits previous settings are restored"))
+    }
+
+    /// Ctrl-C does not reach a process in the background. It is stopped here, or it would run without its context.
+    fn start_process(&self, command: &mut Command) -> anyhow::Result<()> {
+        let interrupt = Interrupt::catch()?;
+        let is_settled =
+            || self.announcement().len() > 1 || (interrupt.has_come() && self.local.is_running());
+        process::start(command, &self.local.log, &is_settled)?;
+        if !interrupt.has_come() {
+            return Ok(());
+        }
+        drop(interrupt);
+        self.stop()?;
+        Err(anyhow!("the start was interrupted, and its process is stopped"))
     }
 
     /// The ready line, the export line and the notes that `up` prints once it is ready.

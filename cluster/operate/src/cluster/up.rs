@@ -268,9 +268,16 @@ fn announce(cluster: &Cluster, started: &Started) {
         && !started.merged.contains(&listed)
         && listed != cluster.local.kubeconfig()
     {
-        println!("note: kubectl in this shell reads {}, which $KUBECONFIG names", listed.display());
+        println!(
+            "note: kubectl in this shell reads {}; run `unset KUBECONFIG` to reach this cluster",
+            listed.display()
+        );
     }
     let [status, down, rm] = ["status", "down", "rm"].map(|words| cluster.command(words));
     println!("\nCluster {name} runs in the background, at {url}.");
-    println!("{status} shows its state, {down} stops it, and {rm} deletes it.");
+    let kubectl = match local::kubectl::command() {
+        "kubectl" => String::new(),
+        _ => format!("{} runs kubectl on it.\n", cluster.command("kubectl")),
+    };
+    println!("{kubectl}{status} shows its state, {down} stops it, and {rm} deletes it.");
 }

@@ -13,7 +13,7 @@ use run::checkup::finding::{Finding, quoted};
 use serde_json::{Value, json};
 
 use super::problems;
-use crate::inspect::report::{Audience, NodeRow, gather};
+use crate::inspect::report::{Audience, Report, gather};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 /// Time for each step. A pod of the built-in image starts within a second on a host that is not overloaded.
@@ -49,13 +49,14 @@ pub fn check(cluster: &LocalCluster, report: &mut dyn FnMut(Finding)) -> bool {
             report(Finding::problem(
                 "cluster",
                 cause,
-                "journalctl -u 'coracle*'  # or the output of `coracle up`",
+                format!("coracle logs --tail 30 {}", cluster.flag()),
             ));
             return false;
         }
         () if path.join(data_dir::FORMAT).try_exists().is_err() => {
             Some(format!("this user cannot read {}", path.display()))
         }
+        () if cluster.exists() => cluster.stopped_message(),
         () => Some(format!("none runs in {}; --data-dir names another", path.display())),
     };
     if let Some(reason) = unchecked {
@@ -67,9 +68,10 @@ pub fn check(cluster: &LocalCluster, report: &mut dyn FnMut(Finding)) -> bool {
     if found.pods.is_none() || found.problems.iter().any(problems::stops_writes) {
         return false;
     }
-    examine(path, &found.nodes, report).unwrap_or_else(|error| {
+    examine(path, &found, report).unwrap_or_else(|error| {
         let fix = format!(
-            "kubectl --kubeconfig {} get --raw '/readyz?verbose'",
+            "{} --kubeconfig {} get --raw '/readyz?verbose'",
+            local::kubectl::command(),
             quoted(path.join(data_dir::KUBECONFIG))
         );
         report(Finding::problem("cluster", format!("{error:#}"), fix));
@@ -77,18 +79,15 @@ pub fn check(cluster: &LocalCluster, report: &mut dyn FnMut(Finding)) -> bool {
     })
 }
 
-fn examine(
-    path: &Path,
-    nodes: &[NodeRow],
-    report: &mut dyn FnMut(Finding),
-) -> anyhow::Result<bool> {
+fn examine(path: &Path, found: &Report, report: &mut dyn FnMut(Finding)) -> anyhow::Result<bool> {
+    let nodes = &found.nodes;
     let api = Api::of_server(path)?;
     let own = local::node_name::node_name_of(path);
     let real = nodes.iter().filter(|node| node.ready && !node.simulated);
     let Some(node) = real.map(|node| node.name.as_str()).min_by_key(|name| *name != own) else {
         let cause = "no node runs containers: pods are simulated, or stay Pending";
         if nodes.iter().all(|node| node.ready) {
-            report(Finding::warning("nodes", cause, "coracle up --runtime containers"));
+            report(Finding::warning("nodes", cause, found.real_nodes_command()));
         } else {
             report(Finding::skipped("pod", "no node that runs containers is ready"));
         }

@@ -13,7 +13,7 @@ pub fn findings(report: &Report) -> Vec<Finding> {
         all.push(Finding::ok("cluster", "its state shows no problem"));
     } else if report.problems.len() > MAX_PROBLEMS {
         let rest = format!("it has {} more problems", report.problems.len() - MAX_PROBLEMS);
-        all.push(Finding::warning("cluster", rest, "coracle status -o json"));
+        all.push(Finding::warning("cluster", rest, report.command("status -o json")));
     }
     all.extend(report.unchecked.iter().map(|one| Finding::skipped("cluster", one.to_string())));
     all

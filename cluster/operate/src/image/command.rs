@@ -155,7 +155,7 @@ fn choose(choice: &ClusterChoice, intent: Intent) -> anyhow::Result<LocalCluster
 
 /// The data directory that gets images. Tells if no pod would find them there.
 fn choose_to_fill(choice: &ClusterChoice) -> anyhow::Result<PathBuf> {
-    let cluster = choose(choice, Intent::Use)?;
+    let cluster = choose(choice, Intent::Change)?;
     // `--image` calls this while its cluster starts, and has checked the runtime.
     let is_ready = local::data_dir::running(&cluster.data_dir).is_some();
     let is_known = is_ready || cluster.is_running() && local::data_dir::is_agent(&cluster.data_dir);

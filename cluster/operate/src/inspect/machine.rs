@@ -14,6 +14,7 @@ use super::report::{Phase, Report};
 
 pub struct Machine<'a> {
     pub path: &'a Path,
+    pub start_command: String,
     pub commands: &'a Commands,
     pub report: &'a mut Report,
     pub state: &'a mut State,
@@ -87,17 +88,10 @@ impl Machine<'_> {
                 "its process has ended without a stop; the next start adopts pods that still run";
             self.add(role, "Killed", message, &logs(self.commands));
         }
-        let start = match (role, &self.report.name) {
-            ("cluster", Some(_)) => format!("coracle up -d {}", self.commands.choice),
-            _ => {
-                let command = if role == "cluster" { "up" } else { role };
-                let directory = quote(&self.report.data_dir);
-                format!("coracle {command} --data-dir {directory}  # with the flags that it had")
-            }
-        };
-        let mut message = "it does not run".to_owned();
+        let start = self.start_command.clone();
+        let mut message = "it is stopped".to_owned();
         if run_data_plane::of_stopped_nodes().contains(self.path) {
-            message += "; its data plane does, and keeps its ports until `coracle clean --data-dir` ends it with the pods";
+            message += "; its data plane still runs, and keeps its ports until `coracle clean --data-dir` ends it with the pods";
         }
         self.add(role, "Stopped", &message, &start);
     }

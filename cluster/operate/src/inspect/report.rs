@@ -7,8 +7,9 @@ use anyhow::Context;
 use apiserver::history::api::Reach;
 use diagnosis::{Commands, Kind, Problem, Reference, State, StoreSummary, Unchecked, read};
 use jiff::Timestamp;
-use local::choice::{LocalCluster, Places};
+use local::choice::{LocalCluster, Places, View, kubeconfigs};
 use local::kubernetes::Api;
+use local::login::Kubeconfigs;
 use local::{data_dir, quote};
 use run_process::endpoint::{Address, PartState};
 use serde::Serialize;
@@ -58,6 +59,15 @@ pub struct Report {
     #[serde(flatten, serialize_with = "problems_and_warnings")]
     pub problems: Vec<Problem>,
     pub unchecked: Vec<Unchecked>,
+    /// kubectl's current context, if that is another cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_context: Option<String>,
+    /// True if another cluster runs on this host, so that the verdict has to name this one.
+    #[serde(skip)]
+    pub is_one_of_several: bool,
+    /// For the advice. `None` in a report that nothing was gathered for.
+    #[serde(skip)]
+    pub commands: Option<Commands>,
 }
 
 /// Scripts take an empty list `problems` for the exit code 0, so warnings have a list of their own.
@@ -119,7 +129,14 @@ pub fn gather(cluster: &LocalCluster, audience: Audience) -> Report {
     };
     let commands = commands(cluster);
     let mut state = State::default();
-    Machine { path, commands: &commands, report: &mut report, state: &mut state }.examine();
+    Machine {
+        path,
+        start_command: cluster.start_command(),
+        commands: &commands,
+        report: &mut report,
+        state: &mut state,
+    }
+    .examine();
     if report.state == Phase::Running
         && let Err(error) = read_api(path, &mut report, &mut state, audience)
     {
@@ -141,6 +158,7 @@ pub fn gather(cluster: &LocalCluster, audience: Audience) -> Report {
     rows::fill(&mut report, &state, &commands);
     published::add_urls(&mut report, &state, path);
     rows::add_addresses(&mut report, &state, path);
+    report.commands = Some(commands);
     report
 }
 
@@ -162,8 +180,35 @@ pub fn gather_remote(kubeconfig: &Path, namespace: Option<&str>) -> anyhow::Resu
             .unwrap_or_default(),
         ..Report::default()
     };
-    rows::fill(&mut report, &state, &Commands::with_kubeconfig(kubeconfig));
-    Ok(report)
+    let commands = Commands::with_kubeconfig(kubeconfig);
+    rows::fill(&mut report, &state, &commands);
+    Ok(Report { commands: Some(commands), ..report })
+}
+
+impl Report {
+    /// Adds what tells this cluster from the others that its reader may have in mind.
+    pub fn among_others(mut self, cluster: &LocalCluster) -> Self {
+        if View::of_kubectl().cluster() != Some(cluster) && !data_dir::is_agent(&cluster.data_dir) {
+            let configs = Kubeconfigs::peek(&kubeconfigs());
+            self.other_context = configs.current_context().map(str::to_owned);
+        }
+        let all = Places::of_user().and_then(|places| places.list()).unwrap_or_default();
+        self.is_one_of_several = all.iter().any(|other| other != cluster && other.is_running());
+        self
+    }
+
+    /// A command of `coracle` for this cluster's host.
+    pub fn command(&self, words: &str) -> String {
+        self.commands.as_ref().map_or_else(|| format!("coracle {words}"), |all| all.on_host(words))
+    }
+
+    /// The command that gives the cluster nodes with real pods.
+    pub fn real_nodes_command(&self) -> String {
+        let advice = "coracle cluster set -- --runtime containers --nodes 1";
+        self.commands
+            .as_ref()
+            .map_or_else(|| advice.to_owned(), |all| all.with_cluster_named(advice))
+    }
 }
 
 /// A report that has seen nothing would pass for that of a healthy cluster.
@@ -245,15 +290,11 @@ fn read_own_node(
 fn commands(cluster: &LocalCluster) -> Commands {
     let current = Places::of_user().and_then(|places| places.of_current_context());
     let is_current = current.is_ok_and(|current| current.as_ref() == Some(cluster));
-    let word = |path: &Path| quote(&path.to_string_lossy());
-    let kubectl = match is_current || data_dir::is_agent(&cluster.data_dir) {
-        true => "kubectl".to_owned(),
-        false => format!("kubectl --kubeconfig {}", word(&cluster.kubeconfig())),
-    };
-    let choice = match cluster.name {
-        Some(_) => cluster.flag(),
-        None => format!("--data-dir {}", word(&cluster.data_dir)),
-    };
+    let mut kubectl = local::kubectl::command().to_owned();
+    if !is_current && !data_dir::is_agent(&cluster.data_dir) {
+        kubectl += &format!(" --kubeconfig {}", quote(&cluster.kubeconfig().to_string_lossy()));
+    }
+    let choice = cluster.flag();
     Commands { kubectl, choice }
 }
 

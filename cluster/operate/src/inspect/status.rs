@@ -7,7 +7,7 @@ use std::time::Duration;
 use base::memory::Budget;
 use base::order::Order;
 use diagnosis::{Problem, StoreSummary, roughly};
-use local::choice::{ClusterChoice, Intent};
+use local::choice::{ClusterChoice, Intent, parse_name};
 use local::output::{self, OutputFlag, printable};
 
 use super::report::{self, Audience, NodeRow, Phase, PodCounts, Report, WorkloadRow};
@@ -18,6 +18,9 @@ const MAX_PROBLEMS: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub struct StatusArguments {
+    /// Name of the cluster, as with --cluster
+    #[arg(value_parser = parse_name, conflicts_with = "kubeconfig")]
+    name: Option<String>,
     #[command(flatten)]
     choice: ClusterChoice,
     /// Ask the API with this kubeconfig, from any machine
@@ -34,7 +37,11 @@ pub struct StatusArguments {
 pub fn run(arguments: &StatusArguments) -> anyhow::Result<ExitCode> {
     let report = match &arguments.kubeconfig {
         Some(path) => report::gather_remote(path, arguments.namespace.as_deref())?,
-        None => report::gather(&arguments.choice.existing(Intent::Use)?, Audience::Owner),
+        None => {
+            let choice = arguments.choice.with_name(arguments.name.as_deref())?;
+            let cluster = choice.existing(Intent::Use)?;
+            report::gather(&cluster, Audience::Owner).among_others(&cluster)
+        }
     };
     match arguments.output.is_json() {
         true => output::json(&report)?,
@@ -49,6 +56,11 @@ fn has_fault(report: &Report) -> bool {
 
 pub(super) fn text(report: &Report) -> String {
     let mut lines = labelled("State", vec![state(report)], 1);
+    let other = report
+        .other_context
+        .iter()
+        .map(|name| format!("shows another cluster, that of the context {name}"));
+    lines.extend(labelled("kubectl", other.collect(), 1));
     lines.extend(labelled("Workloads", workloads(&report.workloads), MAX_ROWS));
     if let Some(PodCounts { ready, starting, finished, broken }) = report.user_pods {
         let counts = format!(
@@ -74,41 +86,46 @@ pub(super) fn text(report: &Report) -> String {
     lines.extend(labelled("Disk", report.disk.rows(), MAX_ROWS));
     lines.extend(labelled("History", report.history.iter().map(history::reach).collect(), 1));
     lines.extend(labelled("Last backup", report.store.last_backup.iter().cloned().collect(), 1));
-    lines.extend(labelled("Bin", bins(&report.nodes), MAX_ROWS));
+    lines.extend(labelled("Bin", bins(report), MAX_ROWS));
     lines.extend(labelled(
         "Not checked",
         report.unchecked.iter().map(ToString::to_string).collect(),
         MAX_ROWS,
     ));
     if report.nodes.iter().any(|node| node.simulated) {
-        let note =
-            "pods on simulated nodes run nothing; `coracle up --runtime containers` has real ones";
-        lines.extend(labelled("Note", vec![note.to_owned()], 1));
+        let command = report.real_nodes_command();
+        let note = format!("pods on simulated nodes run nothing; `{command}` gives real ones");
+        lines.extend(labelled("Note", vec![note], 1));
     }
     lines.push(String::new());
-    lines.push(verdict(report).to_owned());
+    lines.push(verdict(report));
     lines.extend(report.problems.iter().take(MAX_PROBLEMS).flat_map(Problem::lines));
     lines.extend(rest(report.problems.len(), MAX_PROBLEMS));
     lines.iter().map(|line| printable(line) + "\n").collect()
 }
 
-fn bins(nodes: &[NodeRow]) -> Vec<String> {
-    let rows = nodes.iter().filter(|node| node.released_volumes > 0).map(|node| {
+fn bins(report: &Report) -> Vec<String> {
+    let choice = report.commands.as_ref().map_or("", |commands| &commands.choice);
+    let rows = report.nodes.iter().filter(|node| node.released_volumes > 0).map(|node| {
         let (size, count) = (output::size(node.released_bytes), node.released_volumes);
         format!(
-            "{size} in released volumes ({count}) on {}; see `coracle history volumes`",
+            "{size} in released volumes ({count}) on {}; see `coracle history volumes {choice}`",
             node.name
         )
     });
     rows.collect()
 }
 
-fn state(report: &Report) -> String {
-    let subject = match (&report.name, report.role) {
+fn subject(report: &Report) -> String {
+    match (&report.name, report.role) {
         (Some(name), "cluster") => format!("cluster {name}"),
         _ if report.data_dir.is_empty() => "the cluster".to_owned(),
         (_, role) => format!("the {role} in {}", report.data_dir),
-    };
+    }
+}
+
+fn state(report: &Report) -> String {
+    let subject = subject(report);
     let state = match report.state {
         Phase::Running => "is running",
         Phase::Starting => "is starting",
@@ -132,15 +149,19 @@ fn names_of_addresses(report: &Report) -> Vec<&str> {
     names
 }
 
-fn verdict(report: &Report) -> &'static str {
+fn verdict(report: &Report) -> String {
+    let is_in_doubt = report.is_one_of_several || report.other_context.is_some();
+    let place = if is_in_doubt { format!(" in {}", subject(report)) } else { String::new() };
     if has_fault(report) {
-        "Problems:"
+        format!("Problems{place}:")
     } else if !report.problems.is_empty() {
-        "Warnings:"
+        format!("Warnings{place}:")
     } else if report.unchecked.is_empty() {
-        "No problems."
+        format!("No problems{place}.")
+    } else if is_in_doubt {
+        format!("No problems in what was checked of {}.", subject(report))
     } else {
-        "No problems in what was checked."
+        "No problems in what was checked.".to_owned()
     }
 }
 

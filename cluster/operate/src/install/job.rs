@@ -198,7 +198,7 @@ fn settle_backup(
     let chosen = match root {
         // The clusters of this host say nothing about an image of another.
         Some(_) => choice.named_or_default()?,
-        None => choice.decide(Intent::Use)?,
+        None => choice.decide(Intent::Save)?,
     };
     if !matches!(chosen.reason, Reason::UpRuns | Reason::Default) {
         values.set(key!("data-dir"), Kind::Directory, chosen.cluster.data_dir.display());

@@ -98,21 +98,21 @@ pub fn run(arguments: NodeArguments) -> anyhow::Result<ExitCode> {
             return list(&choice.existing(Intent::Use)?, format).map(|()| ExitCode::SUCCESS);
         }
         NodeCommand::Exec { node, command } => {
-            let cluster = running(&choice, Intent::Use)?;
+            let cluster = running(&choice, Intent::Change)?;
             return super::enter::exec(&cluster, &node, &command).map(ExitCode::from);
         }
         NodeCommand::Cp { source, destination } => {
-            let cluster = running(&choice, Intent::Use)?;
+            let cluster = running(&choice, Intent::Change)?;
             return super::copy::run(&cluster, &source, &destination).map(|()| ExitCode::SUCCESS);
         }
         NodeCommand::Pause { node } => (Intent::Disrupt, NodeRequest::Pause { node }),
-        NodeCommand::Resume { node } => (Intent::Use, NodeRequest::Resume { node }),
+        NodeCommand::Resume { node } => (Intent::Change, NodeRequest::Resume { node }),
         NodeCommand::Cut { node } => (Intent::Disrupt, NodeRequest::Cut { node }),
-        NodeCommand::Heal { node } => (Intent::Use, NodeRequest::Heal { node }),
+        NodeCommand::Heal { node } => (Intent::Change, NodeRequest::Heal { node }),
         NodeCommand::Add { label } => {
-            (Intent::Use, NodeRequest::Add { labels: label.into_iter().collect() })
+            (Intent::Change, NodeRequest::Add { labels: label.into_iter().collect() })
         }
-        NodeCommand::Start { node } => (Intent::Use, NodeRequest::Start { node }),
+        NodeCommand::Start { node } => (Intent::Change, NodeRequest::Start { node }),
         NodeCommand::Stop { node, grace } => {
             (Intent::Disrupt, NodeRequest::Stop { node, limit: grace.limit() })
         }
@@ -128,12 +128,8 @@ pub fn run(arguments: NodeArguments) -> anyhow::Result<ExitCode> {
 }
 
 fn running(choice: &ClusterChoice, intent: Intent) -> anyhow::Result<LocalCluster> {
-    let cluster = choice.existing(intent)?;
-    ensure!(
-        is_ready(&cluster),
-        "{cluster} is stopped or still starting; start it with `coracle up -d {}`",
-        cluster.flag()
-    );
+    let cluster = choice.running(intent)?;
+    ensure!(is_ready(&cluster), "{cluster} is still starting; try again in a moment");
     Ok(cluster)
 }
 

@@ -35,7 +35,7 @@ pub struct Arguments {
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let cluster = arguments.choice.existing(Intent::Use)?;
+    let cluster = arguments.choice.running(Intent::Use)?;
     let program = super::real_program::find(PROGRAM)
         .context("crictl is not on PATH: install the package cri-tools")?;
     let program = inheritable(&program).with_context(local::files::cannot("open", &program))?;

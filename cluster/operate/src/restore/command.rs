@@ -58,10 +58,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if !arguments.volumes && !part.is_given() {
         return restore_whole(arguments);
     }
-    let path = &arguments.choice.existing(Intent::Use)?.data_dir;
+    let cluster = arguments.choice.existing(Intent::Save)?;
+    let path = &cluster.data_dir;
     ensure!(!data_dir::is_agent(path), "this is an agent; run the command on one of the servers");
     let running = crate::backup::snapshot::wait_for_start(path)?;
-    ensure!(running.is_some(), "the cluster of {} does not run; start it first", path.display());
+    cluster.require_running()?;
+    ensure!(running.is_some(), "{cluster} is not ready; try again in a moment");
     // The backup is read twice.
     source.file()?;
     match part.is_given() {

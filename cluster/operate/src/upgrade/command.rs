@@ -79,7 +79,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             (targets, plan::undo_rollback(&reports)?)
         }
         Command::Rollback { data, .. } => {
-            let intent = if *data { Intent::Destroy } else { Intent::Use };
+            let intent = if *data { Intent::Destroy } else { Intent::Save };
             let targets = hosts.connect(&process::own_binary(), intent)?;
             let step = if *data { Step::ReportWithPeers } else { Step::ReportForRollback };
             let reports = survey(&targets, &step, None)?;
@@ -131,7 +131,7 @@ fn plan_upgrade<'a>(
             "the binary is {coracle} with Kubernetes {kubernetes}; for {expected} name another with --binary"
         );
     }
-    let targets = hosts.connect(&binary, Intent::Use)?;
+    let targets = hosts.connect(&binary, Intent::Save)?;
     let reports = survey(&targets, &Step::Report, Some(&release))?;
     if reports.iter().any(|host| host.role != Role::Agent && host.servers.len() < 3) {
         eprintln!("note: with fewer than three votes the API pauses while a server restarts");

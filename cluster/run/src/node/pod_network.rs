@@ -21,6 +21,17 @@ use crate::clean;
 use crate::traces::{PodNetwork, copied, record};
 
 impl PodNetwork {
+    /// Refuses a `--cluster-cidr` other than the one that this network has.
+    pub(crate) fn check_range(&self, flag: Option<PodRanges>) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            flag.is_none_or(|flag| flag == self.ranges()),
+            "this cluster's pods have {}, a /{} for each node: leave out --cluster-cidr, or use another --data-dir",
+            self.ranges(),
+            self.pod_cidr.prefix_len()
+        );
+        Ok(())
+    }
+
     /// Returns the network of a data directory, with its bridge up.
     ///
     /// Chooses a new range if the persisted one was taken while the cluster was down, and a new tag for a copy.
@@ -282,12 +293,7 @@ impl Choice<'_> {
         }
         let flag = self.0.cluster.filter(|_| self.0.own.is_none());
         if let Some(kept) = kept.filter(|kept| kept.is_free(routes)) {
-            anyhow::ensure!(
-                flag.is_none_or(|flag| flag == kept.ranges()),
-                "this cluster's pods have {}, a /{} for each node: leave out --cluster-cidr, or use another --data-dir",
-                kept.ranges(),
-                kept.pod_cidr.prefix_len()
-            );
+            kept.check_range(flag)?;
             return Ok((kept.cluster_cidr, kept.pod_cidr));
         }
         let PodRanges { ipv4: cluster, node_prefix_len, .. } =

@@ -54,12 +54,15 @@ impl Announcement<'_> {
             return text + invitation;
         }
         text.push_str("\nPaste the export line into another terminal, then try:\n");
-        text.push_str(match self.has_nodes {
-            true => {
-                "  kubectl create deployment hello --image=coracle/hello:1 && kubectl get pods\n"
-            }
-            false => "  kubectl get namespaces\n",
-        });
+        let kubectl = local::kubectl::command();
+        let _ = if self.has_nodes {
+            writeln!(
+                text,
+                "  {kubectl} create deployment hello --image=coracle/hello:1 && {kubectl} get pods"
+            )
+        } else {
+            writeln!(text, "  {kubectl} get namespaces")
+        };
         text.push_str(match self.persistent {
             true => "Ctrl-C stops the cluster; the same command starts it again with its data.\n",
             false => "Ctrl-C stops the cluster and deletes its data.\n",

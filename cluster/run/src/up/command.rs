@@ -4,14 +4,11 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
-use local::node_name;
-use run_isolated::choice::choose;
 use run_process::host::rootless;
 use run_process::host::signals::{Signals, StoppedAtOnce};
 use run_process::inside;
 use run_process::supervisor::{Stage, Supervisor};
 use settings::cluster::Settings;
-use settings::cluster::service_ranges;
 
 use super::cluster_store::ClusterStore;
 use super::contexts::{Contexts, RenewContexts};
@@ -52,20 +49,12 @@ pub fn enter_rootless(options: &Settings, data_dir: &DataDir) {
 
 pub fn run(record: &settings::Record, renew_contexts: RenewContexts) -> anyhow::Result<()> {
     let started = Instant::now();
-    let mut options = Settings::of(record)?;
-    let data_dir = DataDir::open(&options)?;
+    let data_dir = DataDir::open(&Settings::of(record)?)?;
     if !inside::is_inside() {
         settings::cluster::volume_disks::take_mounted(data_dir.path(), record)?;
-        let chosen = choose(&keeping_version(record, data_dir.path())?, data_dir.path())?;
-        if chosen != *record {
-            options = Settings::of(&chosen)?;
-        }
     }
+    let mut options = super::preflight::settle(record, data_dir.path())?;
     options.follow_host(data_dir.path())?;
-    service_ranges::recall(&mut options, data_dir.path())?;
-    if !options.is_isolated() {
-        options.host.name = node_name::choose(data_dir.path(), options.node_name.as_deref())?;
-    }
     let preload = Preload::prepare(&options, &data_dir)?;
     enter_rootless(&options, &data_dir);
     let role = Alone { options: &options, data_dir: &data_dir, renew_contexts };

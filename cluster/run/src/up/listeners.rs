@@ -135,7 +135,7 @@ async fn bind_all(ip: IpAddr, ports: &[Port]) -> anyhow::Result<(Vec<TcpListener
     Ok((listeners.collect::<anyhow::Result<_>>()?, notes))
 }
 
-fn refusal(address: SocketAddr, key: Key, error: &std::io::Error) -> String {
+pub(super) fn refusal(address: SocketAddr, key: Key, error: &std::io::Error) -> String {
     match error.kind() {
         ErrorKind::AddrInUse => format!(
             "cannot listen on {address}: the port is in use; stop what uses it, or choose another with \

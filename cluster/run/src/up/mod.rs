@@ -29,11 +29,13 @@ pub mod life;
 pub mod listeners;
 mod machine_ports;
 mod maintenance;
+mod new_ports;
 pub mod node_trust;
 pub mod nodes;
 mod overlay;
 mod part_ports;
 pub mod pki;
+mod preflight;
 pub mod preload;
 mod ready;
 mod relocation;
@@ -48,3 +50,4 @@ pub mod volume_places;
 pub mod workloads;
 
 pub use self::command::{enter_rootless, keeping_version, run};
+pub use self::preflight::check_change;

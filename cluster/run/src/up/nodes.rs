@@ -34,9 +34,7 @@ use super::kubelets::{Launcher, MAX_STARTING};
 use super::tls::Tls;
 use crate::node::dns_port;
 use crate::node::kubelet_ports::{health_listener, serve_health, with_ipv6};
-use crate::node::plan::{
-    HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
-};
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, Owner, containers_node, runtime_kind};
 use crate::traces::{PodNetwork, kubelet_links};
 
 const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
@@ -75,11 +73,8 @@ impl Nodes {
     ) -> anyhow::Result<Self> {
         let ports = PublishedPorts::of(options, !copy.confines_node_ports(options))?;
         let roster = Roster::read(data_dir.path())?;
-        anyhow::ensure!(
-            roster.further.is_empty() || options.is_simulated() || options.can_have_further_nodes(),
-            "this cluster has additional nodes, which need `coracle up` with the built-in runtime and \
-             network: start it so, and remove them with `coracle node rm`"
-        );
+        // A server has no preflight of its own.
+        super::preflight::check_nodes(options, &roster, data_dir.path())?;
         let mut plans = plan(options, copy, data_dir, cluster).await?;
         let mut keeper = None;
         if let [first] = &mut plans[..]
@@ -351,12 +346,6 @@ async fn plan(
     cluster: &ControlPlane,
 ) -> anyhow::Result<Vec<NodePlan>> {
     let requested = match options.containers.kind(options.runtime) {
-        RuntimeKind::Auto if options.nodes > 1 && has_run_pods(&data_dir.runtime()) => {
-            anyhow::bail!(
-                "this cluster has had real pods, and --nodes alone would simulate them: add --runtime containers, \
-             or --runtime hollow"
-            )
-        }
         // Scripts rely on that; several real nodes have to be asked for.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,

@@ -71,7 +71,7 @@ impl Services {
         tasks: Stage,
     ) -> anyhow::Result<Self> {
         all.check_services()?;
-        check_privileges(&all.services).map_err(|text| Usage(text.to_owned()))?;
+        check_privileges(all)?;
         let mut options = all.services.clone();
         let bind_address = all.bind_address;
         let mut legacy = Legacy::find(runtime_dir).await;
@@ -375,13 +375,18 @@ async fn withdraw_ingress_errors(
     stop.run_until_cancelled(withdrawing).await;
 }
 
-fn check_privileges(options: &ServiceOptions) -> Result<(), &'static str> {
+pub(super) fn check_privileges(all: &Settings) -> Result<(), Usage> {
+    let options = &all.services;
     let has_root = rootless::is_root() && !rootless::is_entered();
+    // A check before a restart has not entered the namespace in which a user's containers run.
+    let is_rootless = rootless::is_entered()
+        || (!has_root && all.runtime == kubelet_lite::RuntimeKind::Containers);
+    let refuse = |text: &str| Err(Usage(text.to_owned()));
     if options.load_balancer_on_nodes && !has_root && !options.load_balancer_on_all_addresses {
-        return Err("--load-balancer-on-nodes needs root, or --load-balancer-on-all-addresses");
+        return refuse("--load-balancer-on-nodes needs root, or --load-balancer-on-all-addresses");
     }
-    if options.load_balancer_pool.is_some() && rootless::is_entered() {
-        return Err("--load-balancer-pool needs root; node ports and --ingress work without");
+    if options.load_balancer_pool.is_some() && is_rootless {
+        return refuse("--load-balancer-pool needs root; node ports and --ingress work without");
     }
     Ok(())
 }

@@ -47,6 +47,21 @@ impl RangeOption {
         self.v4().network().saturating_add(DNS_OFFSET)
     }
 
+    /// Refuses a flag whose first range is not that of the cluster that runs in `data_dir`.
+    pub fn check_change(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let Some(given) = self.service_cluster_ip_range else { return Ok(()) };
+        let api = local::kubernetes::Api::of_server(data_dir);
+        let path = "/apis/networking.k8s.io/v1/servicecidrs/kubernetes";
+        // A cluster whose API does not answer may need this very change, so its start decides.
+        let Ok(object) = api.and_then(|api| api.get(path)) else { return Ok(()) };
+        let ranges = local::kubernetes::elements(&object["spec"]["cidrs"]).iter();
+        let ranges: Vec<&str> = ranges.filter_map(serde_json::Value::as_str).collect();
+        match ranges.join(",").parse::<ServiceRanges>() {
+            Ok(own) if own.primary() != given.primary() => bail!(other_ranges(own)),
+            _ => Ok(()),
+        }
+    }
+
     /// Compares the ranges with the cluster's, and keeps them for the next start.
     pub fn confirm(&self, data_dir: &Path, server: &ApiServer) -> anyhow::Result<()> {
         // Earlier releases let a cluster serve with the default range in place of its own. An upgrade must not stop it.
@@ -55,14 +70,16 @@ impl RangeOption {
             (None, Some(own)) if has_served => {
                 tracing::warn!("this cluster's Services need {FLAG} {own}")
             }
-            (_, Some(own)) => bail!(
-                "this cluster's Services have {own}: give that to {FLAG}, or use another --data-dir"
-            ),
+            (_, Some(own)) => bail!(other_ranges(own)),
             (Some(given), None) if Some(given) != self.kept => write(data_dir, given)?,
             (_, None) => {}
         }
         Ok(())
     }
+}
+
+fn other_ranges(own: ServiceRanges) -> String {
+    format!("this cluster's Services have {own}: give that to {FLAG}, or use another --data-dir")
 }
 
 pub fn parse(text: &str) -> anyhow::Result<ServiceRanges> {

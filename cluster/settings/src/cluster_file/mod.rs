@@ -39,4 +39,4 @@ pub use self::schema::schema;
 pub use self::sources::{KubeletSources, Resolved, Sources, config_text, for_service, resolve};
 pub use self::translation::{read, source};
 #[cfg(feature = "node")]
-pub use self::validation::{intended_role, validate};
+pub use self::validation::{check_files, intended_role, validate};

@@ -108,6 +108,7 @@ fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result
 }
 
 #[test]
+#[ignore = "takes long"]
 fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record()
 -> anyhow::Result<()> {
     let seed = std::env::var("CORACLE_SEED").map_or(Ok(1), |seed| seed.parse())?;

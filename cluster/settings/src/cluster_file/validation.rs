@@ -102,9 +102,14 @@ fn check_with_inputs(record: &Record) -> anyhow::Result<()> {
     };
     service_ranges::check_against_pods(&settings)?;
     settings.check_services()?;
-    settings.api.access.check_inputs()?;
-    settings.parts.scheduler()?;
-    settings.etcd.tls().context("cannot use the etcd of --etcd-servers")?;
+    check_files(&settings)?;
     settings.read_preload()?;
     Ok(())
+}
+
+/// Reads the files of settings without which no start of a control plane succeeds.
+pub fn check_files(settings: &Settings) -> anyhow::Result<()> {
+    settings.api.access.check_inputs()?;
+    settings.parts.scheduler()?;
+    settings.etcd.tls().context("cannot use the etcd of --etcd-servers").map(drop)
 }

@@ -184,7 +184,7 @@ fn closed(Inquiry { config, address, port, .. }: &Inquiry<'_>) -> Way {
     let open = Vec::from_iter(config.ports.iter().map(|port| port.bound.to_string())).join(", ");
     let cause = match address.filter(|it| !config.has(*it)) {
         _ if open.is_empty() => {
-            "no node serves Ingresses or Gateways; add --ingress or --gateway to the cluster's flags (`coracle cluster set NAME -- --ingress`)"
+            "no node serves Ingresses or Gateways; add --ingress or --gateway to the cluster's flags (`coracle cluster set -- --ingress`)"
                 .to_owned()
         }
         Some(address) => format!(

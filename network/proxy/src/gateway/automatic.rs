@@ -19,7 +19,7 @@ use crate::https::local::is_local;
 use crate::https::supply::Applicant;
 
 const NOT_YET: &str = "no host of the listener has a certificate: name a Secret in tls.certificateRefs, use a \
-    localhost name, or add --acme to the cluster's flags (`coracle cluster set NAME -- --acme EMAIL`) and see the events";
+    localhost name, or add --acme to the cluster's flags (`coracle cluster set -- --acme EMAIL`) and see the events";
 
 /// Marks a listener that lacks nothing but a certificate.
 pub struct Uncertified {

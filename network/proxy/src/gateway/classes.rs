@@ -66,7 +66,7 @@ impl Objects {
             None => "there is no",
         };
         format!(
-            "{lack} GatewayClass {name}; use the class coracle, or add to the cluster's flags: `coracle cluster set NAME -- --gateway-class {name}`"
+            "{lack} GatewayClass {name}; use the class coracle, or add to the cluster's flags: `coracle cluster set -- --gateway-class {name}`"
         )
     }
 }

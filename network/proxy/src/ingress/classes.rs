@@ -89,7 +89,7 @@ pub fn unserved(ingress: &Ingress, classes: &Cache<IngressClass>, is_on: bool) -
     if !ingress.status.load_balancer.ingress.is_empty() {
         return None;
     }
-    let start = "add --ingress to the cluster's flags (`coracle cluster set NAME -- --ingress`)";
+    let start = "add --ingress to the cluster's flags (`coracle cluster set -- --ingress`)";
     match class(ingress) {
         // Other controllers may serve those without a class, too.
         None if classes.list().iter().any(|it| !names_us(it)) => None,

@@ -49,8 +49,8 @@ pub struct Arguments {
 /// Read, write, back up and administer an etcd store, as etcdctl and etcdutl do
 ///
 /// Without `--endpoints` the running cluster of this host is used, with its certificates: the one
-/// that flags or variables name, the one beside `$KUBECONFIG`, that of `coracle up`, or that of
-/// kubectl's current context; else 127.0.0.1:2379.
+/// that flags or variables name, that of kubectl's current context, or that of `coracle up`, which
+/// `etcdctl` prefers; else 127.0.0.1:2379.
 #[derive(Debug, Args)]
 struct CommandLine {
     #[command(flatten)]
@@ -128,16 +128,26 @@ pub enum Command {
 
 impl Command {
     pub fn effect(&self) -> Effect {
-        let removes = matches!(
-            self,
+        match self {
             Self::Del(_)
-                | Self::Compaction(_)
-                | Self::Lease(lease::Lease::Revoke { .. })
-                | Self::Member(cluster::Member::Remove { .. })
-                | Self::User(auth::User::Delete { .. })
-                | Self::Role(auth::Role::Delete { .. })
-        );
-        if removes { Effect::Removes } else { Effect::Keeps }
+            | Self::Compaction(_)
+            | Self::Lease(lease::Lease::Revoke { .. })
+            | Self::Member(cluster::Member::Remove { .. })
+            | Self::User(auth::User::Delete { .. })
+            | Self::Role(auth::Role::Delete { .. }) => Effect::Removes,
+            Self::Snapshot(Snapshot::Save(_)) => Effect::Saves,
+            Self::Get(_)
+            | Self::Watch(_)
+            | Self::Endpoint(_)
+            | Self::Member(cluster::Member::List { .. })
+            | Self::Lease(lease::Lease::List | lease::Lease::Timetolive { .. })
+            | Self::User(auth::User::List | auth::User::Get { .. })
+            | Self::Role(auth::Role::List | auth::Role::Get { .. })
+            | Self::Auth(auth::Auth::Status)
+            | Self::Alarm(cluster::Alarm::List) => Effect::Keeps,
+            // A command that is not known to read may write.
+            _ => Effect::Writes,
+        }
     }
 }
 

@@ -17,5 +17,5 @@ mod tls;
 
 pub use login::Login;
 pub use session::Session;
-pub use target::Target;
+pub use target::{DEFAULT_ENDPOINT, Target};
 pub use tls::Tls;

@@ -11,7 +11,7 @@ use crate::arguments::Global;
 use crate::discover::Finder;
 
 /// etcd's default endpoint.
-const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
+pub const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
 
 /// Default limit of a request in bytes: that of etcd's client.
 const SEND_BYTES: usize = 2 * 1024 * 1024;

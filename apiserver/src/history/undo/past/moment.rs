@@ -7,10 +7,13 @@ use resources::Status;
 
 use crate::history::api::Moment;
 
+/// An age below which the history is more likely new than cut by its limits.
+const YOUNG: SignedDuration = SignedDuration::from_hours(1);
+
 pub(super) fn resolve(call: &Call, asked: &Moment, reach: &Reach) -> Result<Timestamp, Status> {
     if !call.state.journal.settings.is_on {
         return Err(Status::bad_request(
-            "this server records no changes, so it knows no earlier state; open a backup, or add --history to its flags for the future (`coracle cluster set NAME -- --history`)",
+            "this server records no changes, so it knows no earlier state; open a backup, or add --history to its flags for the future (`coracle cluster set -- --history`)",
         ));
     }
     let now = call.state.registry.sources.now();
@@ -30,16 +33,30 @@ pub(super) fn resolve(call: &Call, asked: &Moment, reach: &Reach) -> Result<Time
         )));
     }
     if time.as_microsecond() < reach.recorded {
-        return Err(Status::bad_request(format!(
-            "the history does not reach back to {time:.0}; {}, and a backup may have an earlier one",
-            earliest(reach)
-        )));
+        return Err(Status::bad_request(out_of_reach(time, now, reach)));
     }
     Ok(Timestamp::from_microsecond(time.as_microsecond()).unwrap_or(time))
 }
 
-/// The time is rounded up, so that it is accepted as it is printed.
+/// A history that has dropped nothing is as old as its cluster, or as its restore.
+fn out_of_reach(time: Timestamp, now: Timestamp, reach: &Reach) -> String {
+    let age = SignedDuration::from_secs((now.as_microsecond() - reach.recorded) / 1_000_000);
+    let first = first_whole_state(reach);
+    let cause = if reach.recorded == reach.complete && age < YOUNG {
+        format!("this cluster has kept one for only {age:#}")
+    } else {
+        "a backup may have that state".to_owned()
+    };
+    format!(
+        "the history does not reach back to {time:.0}: {cause}; `--to {first}` gives the earliest state that it has whole"
+    )
+}
+
 pub(super) fn earliest(reach: &Reach) -> String {
-    let time = Timestamp::from_millisecond(reach.complete / 1000 + 1).unwrap_or_default();
-    format!("the earliest state that it has whole is that of {time}")
+    format!("the earliest state that it has whole is that of {}", first_whole_state(reach))
+}
+
+/// The time is rounded up, so that it is accepted as it is printed.
+fn first_whole_state(reach: &Reach) -> Timestamp {
+    Timestamp::from_millisecond(reach.complete / 1000 + 1).unwrap_or_default()
 }

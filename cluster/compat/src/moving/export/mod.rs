@@ -36,7 +36,7 @@ pub struct Arguments {
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (path, target) = (
-        arguments.choice.decide(Intent::Use)?.announce().data_dir,
+        arguments.choice.decide(Intent::Save)?.announce().data_dir,
         std::path::absolute(&arguments.directory)?,
     );
     data_dir::require(&path)?;

@@ -99,7 +99,7 @@ fn class_advice(gateway: &Value, classes: &[Value], now: Timestamp) -> Option<St
     let name = unowned_class(gateway, classes)?;
     matches!(text(condition(gateway, "Accepted"), "/status"), "" | "Unknown").then(|| {
         format!(
-            "no controller serves its class; add to the cluster's flags: `coracle cluster set NAME -- --gateway {CLASS_FLAG} {name}`"
+            "no controller serves its class; add to the cluster's flags: `coracle cluster set -- --gateway {CLASS_FLAG} {name}`"
         )
     })
 }

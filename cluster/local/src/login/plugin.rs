@@ -6,16 +6,10 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, ensure};
 use certs::Pair;
-use diagnosis::fields::{elements, text};
-use jiff::Timestamp;
 use serde_json::{Value, json};
 
-#[derive(Clone)]
-pub struct Credential {
-    pub token: Option<String>,
-    pub pair: Option<Pair>,
-    pub expires: Option<Timestamp>,
-}
+use super::credentials::{Credential, bearer};
+use crate::kubernetes::{elements, text};
 
 /// Runs the plug-in of a user's field `exec`. It may ask questions on the terminal, so it has no time limit.
 pub fn run(exec: &Value, folder: &Path, cluster: &Value) -> anyhow::Result<Credential> {
@@ -57,7 +51,7 @@ pub fn run(exec: &Value, folder: &Path, cluster: &Value) -> anyhow::Result<Crede
         "the credential plug-in {name} has printed neither a token nor a certificate"
     );
     Ok(Credential {
-        token,
+        authorization: token.as_deref().map(bearer),
         pair,
         expires: field("expirationTimestamp").and_then(|time| time.parse().ok()),
     })
