@@ -92,6 +92,7 @@ fn serves_on(program: impl Fn() -> Command) {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn the_api_is_served_on_etcd() {
     let program = require_etcd("etcd");
     serves_on(|| {

@@ -142,6 +142,7 @@ fn each_place_of_the_binary_has_one_folder() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn only_servers_from_the_folder_end_with_their_parent() {
     let directory = tempfile::tempdir().expect("a temporary directory can be made");
     let (link, port) = (directory.path().join("etcd"), free_port());
@@ -160,6 +161,7 @@ fn only_servers_from_the_folder_end_with_their_parent() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn the_level_cleanup_deletes_namespaces_and_adds_nothing() {
     let suite = Suite::start("cleanup");
     suite.kubectl("get --raw /coracle/v1").ok();
@@ -171,6 +173,7 @@ fn the_level_cleanup_deletes_namespaces_and_adds_nothing() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn the_level_cluster_runs_pods() {
     let suite = Suite::start("cluster");
     suite.kubectl("create deployment web --image=none").ok();
@@ -181,6 +184,7 @@ fn the_level_cluster_runs_pods() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn the_controls_work_in_a_suite() {
     let suite = Suite::start("cluster");
     suite.kubectl("create cronjob hourly --image=none --schedule=@hourly").ok();
@@ -200,6 +204,7 @@ fn the_controls_work_in_a_suite() {
 }
 
 #[test]
+#[ignore = "needs make"]
 fn a_makefiles_version_reaches_the_servers_and_an_impossible_one_is_named() {
     let directory = tempfile::tempdir().expect("a temporary directory can be made");
     let makefile = "ENVTEST_K8S_VERSION ?= $(shell echo 1.29)\ntest:\n\t$(KUBEBUILDER_ASSETS)/kube-apiserver \

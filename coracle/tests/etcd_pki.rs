@@ -151,6 +151,7 @@ fn comparable(program: &Path, certificate: &Path) -> serde_json::Value {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn the_example_makes_a_cluster_with_our_cfssl() {
     let directory = tempfile::tempdir().expect("a directory");
     let pki = make(directory.path(), Some(&ours(directory.path())));
@@ -159,6 +160,7 @@ fn the_example_makes_a_cluster_with_our_cfssl() {
 }
 
 #[test]
+#[ignore = "needs cfssl"]
 fn the_example_makes_a_cluster_with_cloudflares_cfssl() {
     tests::require_tool("cfssl");
     let directory = tempfile::tempdir().expect("a directory");
@@ -168,6 +170,7 @@ fn the_example_makes_a_cluster_with_cloudflares_cfssl() {
 }
 
 #[test]
+#[ignore = "needs cfssl"]
 fn each_reads_what_the_other_wrote_and_both_say_the_same() {
     tests::require_tool("cfssl");
     let directory = tempfile::tempdir().expect("a directory");

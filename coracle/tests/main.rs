@@ -4,10 +4,12 @@
 mod apiserver_command;
 mod command_line;
 mod commit;
+mod defining_uses;
 mod envtest;
 mod etcd_pki;
 mod etcdctl;
 mod hostile;
+mod kubectl;
 mod member;
 mod rotation;
 mod store_command;

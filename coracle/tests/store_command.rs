@@ -103,6 +103,7 @@ fn under_the_name_etcd_it_behaves_as_etcd() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn only_listed_ciphers_are_served_and_slow_requests_are_logged() {
     let directory = tempfile::tempdir().expect("a directory");
     let pki = Pki::new(directory.path(), "first");

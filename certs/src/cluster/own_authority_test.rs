@@ -108,6 +108,7 @@ fn own_root(kind: AuthorityKind) -> String {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn openssl_verifies_each_leaf_for_its_purpose() {
     let openssl = Openssl::new();
     openssl.ensure().expect("made");
@@ -121,6 +122,7 @@ fn openssl_verifies_each_leaf_for_its_purpose() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn every_algorithm_makes_a_whole_pki() {
     let openssl = Openssl::new();
     for (algorithm, told) in [
@@ -140,6 +142,7 @@ fn every_algorithm_makes_a_whole_pki() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_root_of_one_s_own_signs() {
     let openssl = Openssl::new();
     for key in ["rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-384", "ed25519"] {
@@ -158,6 +161,7 @@ fn a_root_of_one_s_own_signs() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn an_intermediate_signs_and_leaves_carry_the_chain() {
     let openssl = Openssl::new();
     openssl.root("corporate", "rsa:2048");
@@ -180,6 +184,7 @@ fn an_intermediate_signs_and_leaves_carry_the_chain() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn without_authority_keys_requests_are_written_and_signed_ones_are_used() {
     let openssl = Openssl::new();
     openssl.root("corporate", "rsa:2048");
@@ -251,6 +256,7 @@ fn without_authority_keys_requests_are_written_and_signed_ones_are_used() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_directory_of_kubeadm_s_is_taken_as_it_is() {
     let openssl = Openssl::new();
     let names = "subjectAltName=DNS:n1,DNS:localhost,DNS:kubernetes,DNS:kubernetes.default,\
@@ -323,6 +329,7 @@ fn a_directory_of_kubeadm_s_is_taken_as_it_is() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn requests_for_all_are_verified_by_openssl_and_overwrite_nothing() {
     let openssl = Openssl::new();
     let layout = Layout::beside(&openssl.pki());
@@ -343,6 +350,7 @@ fn requests_for_all_are_verified_by_openssl_and_overwrite_nothing() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn an_expired_authority_is_named() {
     let openssl = Openssl::new();
     let validity = super::Validity {
@@ -365,6 +373,7 @@ fn an_expired_authority_is_named() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_certificate_without_ca_constraint_is_named() {
     let openssl = Openssl::new();
     for (extensions, reason) in [

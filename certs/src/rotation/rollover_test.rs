@@ -54,6 +54,7 @@ fn trusts(bundle: &str, pair: &Pair, now: OffsetDateTime) -> bool {
 }
 
 #[test]
+#[ignore = "takes long"]
 fn every_presented_certificate_is_trusted_over_years() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
@@ -157,6 +158,7 @@ fn roll(directory: &Path, step: Step, now: OffsetDateTime) -> Result<(), crate::
 }
 
 #[test]
+#[ignore = "takes long"]
 fn a_crash_before_any_file_change_is_repaired_by_a_retry() {
     for (at, step) in Step::ALL.into_iter().enumerate() {
         let mut crashes = 0;

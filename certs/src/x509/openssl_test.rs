@@ -53,6 +53,7 @@ fn leaf(request: &Request) -> Template {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn keys_of_openssl_are_read_in_all_their_formats() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
@@ -91,6 +92,7 @@ fn keys_of_openssl_are_read_in_all_their_formats() {
 const PSS: &str = "-sha256 -sigopt rsa_padding_mode:pss";
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_request_with_an_unusual_salt_is_refused_for_that() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let arguments = format!(
@@ -102,6 +104,7 @@ fn a_request_with_an_unusual_salt_is_refused_for_that() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn requests_of_openssl_are_verified_and_lose_nothing() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
@@ -151,6 +154,7 @@ fn a_request_that_was_tampered_with_is_refused() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn openssl_verifies_chains_of_every_algorithm() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
@@ -219,6 +223,7 @@ fn openssl_verifies_chains_of_every_algorithm() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn authorities_of_openssl_sign_certificates_and_lists_that_it_accepts() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();

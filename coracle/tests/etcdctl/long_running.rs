@@ -10,6 +10,7 @@ fn start() -> Server {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn the_next_endpoint_is_tried() {
     let server = start();
     let dead = format!("127.0.0.1:{}", free_port());
@@ -29,6 +30,7 @@ fn the_next_endpoint_is_tried() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn unix_sockets_are_endpoints() {
     let server = start();
     let socket = server.socket();
@@ -36,6 +38,7 @@ fn unix_sockets_are_endpoints() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn a_watch_outlives_its_server_and_its_token() {
     let server = start();
     for words in [
@@ -57,6 +60,7 @@ fn a_watch_outlives_its_server_and_its_token() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn a_lease_is_kept_over_a_restart() {
     let server = start();
     let granted = server.ours(&["lease", "grant", "6"]);
@@ -71,6 +75,7 @@ fn a_lease_is_kept_over_a_restart() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn a_lock_is_one_with_stock_etcdctls() {
     let (server, stock) = (start(), stock());
     let order: [(&std::path::Path, &std::path::Path); 2] = [(&stock, &ours()), (&ours(), &stock)];
@@ -91,6 +96,7 @@ fn a_lock_is_one_with_stock_etcdctls() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn an_election_is_watched() {
     let server = start();
     let listening = server.follow(&ours(), &["elect", "-l", "e"]);
@@ -109,6 +115,7 @@ fn an_election_is_watched() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn a_mirror_follows() {
     let (source, destination) = (start(), start());
     for number in 0..5 {
@@ -130,6 +137,7 @@ fn a_mirror_follows() {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn progress_is_told_when_asked_for() {
     let server = start();
     let words = ["--endpoints", server.endpoint.as_str(), "watch", "-i"];

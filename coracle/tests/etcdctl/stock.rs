@@ -211,6 +211,7 @@ fn in_all_forms(line: &'static [&'static str]) -> impl Iterator<Item = Step> {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn keys() {
     let mut steps = vec![
         of(&["put", "a/1", "one"]),
@@ -294,6 +295,7 @@ fn keys() {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn transactions() {
     const SCRIPT: &str = "mod(\"k\") = \"0\"\n\nput k \"a b\" --prev-kv\nget k\n\nget k\ndel k\n\n";
     const ALL: &str = "ver(\"k\") > \"0\"\nc(\"k\") != \"0\"\nvalue(\"k\") < \"b\"\nval(\"k\") = \"a b\"\n\n\
@@ -323,6 +325,7 @@ fn transactions() {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn watches() {
     const EXEC: &str =
         "echo $ETCD_WATCH_REVISION $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE";
@@ -351,6 +354,7 @@ fn watches() {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn leases() {
     let mut steps = vec![of(&["lease", "grant", "3600"]).tells(1)];
     for form in FORMS {
@@ -394,6 +398,7 @@ fn leases() {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn members_and_endpoints() {
     let mut steps: Vec<Step> = in_all_forms(&["member", "list"]).collect();
     steps.extend(in_all_forms(&["member", "list", "--hex"]));
@@ -438,6 +443,7 @@ fn members_and_endpoints() {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn users_and_roles() {
     let mut steps = vec![
         of(&["auth", "status"]),
@@ -512,6 +518,7 @@ fn users_and_roles() {
 }
 
 #[test]
+#[ignore = "needs etcdctl"]
 fn locks_and_elections() {
     const TELL: &str = "echo rev $ETCD_LOCK_REV";
     let steps = [

@@ -28,6 +28,7 @@ fn write_certificates(directory: &Path) {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn errors_name_the_missing_certificate() {
     let program = server();
     let files = tempfile::tempdir().expect("a temporary directory can be made");

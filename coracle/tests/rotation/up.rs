@@ -111,6 +111,7 @@ fn load(directory: &Path, port: u16, stop: &AtomicBool, done: &AtomicU64) {
 }
 
 #[test]
+#[ignore = "takes long"]
 fn a_watch_outlives_all_authorities_and_no_request_fails() {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();

@@ -100,6 +100,7 @@ fn wait_disk_full(member: &Process, hosts: &Hosts) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn a_member_on_a_full_disk_is_read_only_and_starts_again() {
     let hosts = Hosts::new();
     let disk = Disk::small(hosts.data('a'));
@@ -121,6 +122,7 @@ async fn a_member_on_a_full_disk_is_read_only_and_starts_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn one_full_disk_makes_all_members_read_only_until_there_is_room() {
     let hosts = Hosts::new();
     let disk = Disk::small(hosts.data('a'));

@@ -26,6 +26,7 @@ fn start_etcd(hosts: &Hosts, etcd: &str, name: char, command: &str) -> Process {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn data_move_from_etcd_to_the_store_and_back() {
     let [program, restorer] =
         ["etcd", "etcdutl"].map(|name| tests::require_etcd(name).display().to_string());
@@ -82,6 +83,7 @@ fn refusal(hosts: &Hosts, name: char, command: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn a_cluster_of_etcd_is_taken_over_by_an_exchange_of_binaries() {
     let program = tests::require_etcd("etcd").display().to_string();
     let hosts = Hosts::new();
@@ -112,6 +114,7 @@ async fn a_cluster_of_etcd_is_taken_over_by_an_exchange_of_binaries() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn what_etcds_tool_restores_is_taken_over_and_a_killed_etcd_is_not() {
     let [program, restorer] =
         ["etcd", "etcdutl"].map(|name| tests::require_etcd(name).display().to_string());

@@ -184,6 +184,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn each_start_mounts_the_place_as_it_is_then() {
         ::tests::require_root();
         let dir = tempfile::tempdir().expect("a directory");

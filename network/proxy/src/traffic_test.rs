@@ -279,17 +279,20 @@ fn carries_traffic(mode: Mode) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn nftables_carries_traffic() {
     carries_traffic(Mode::Nftables);
 }
 
 #[test]
+#[ignore = "needs root"]
 fn iptables_carries_traffic() {
     carries_traffic(Mode::Iptables);
 }
 
 /// CVE-2019-9946.
 #[test]
+#[ignore = "needs root"]
 fn a_service_comes_before_a_host_port() {
     for mode in [Mode::Nftables, Mode::Iptables, Mode::Ipvs] {
         let mut lab = Lab::new(mode, Family::V4);

@@ -9,6 +9,7 @@ use crate::conformance::{self, wire};
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_passes_the_conformance_cases() {
     let program = tests::require_etcd("etcd");
     let wanted = wanted();
@@ -28,6 +29,7 @@ async fn etcd_passes_the_conformance_cases() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_passes_the_grpc_cases() {
     let program = tests::require_etcd("etcd");
     let wanted = wanted();

@@ -57,6 +57,7 @@ impl Etcdctl {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcdctl"]
 async fn etcdctl_commands_work() {
     let served = Served::start().await;
     let etcdctl = Etcdctl::of(&served);

@@ -130,6 +130,7 @@ impl Running {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcdctl"]
 async fn etcdctls_watches_and_locks_survive_a_restart() {
     let files = tempfile::tempdir().expect("a directory is made");
     let config = Config { data_dir: Some(files.path().to_owned()), ..Config::default() };

@@ -180,6 +180,7 @@ fn restored_by_etcd(tools: &Tools, file: &Path, dir: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn data_moves_into_etcd_and_back() {
     let tools = Tools::find();
     let files = tempfile::tempdir().expect("a temporary directory");
@@ -214,6 +215,7 @@ async fn data_moves_into_etcd_and_back() {
 
 /// etcdutl and we agree on our file and on its own.
 #[test]
+#[ignore = "needs etcdutl"]
 fn etcdutl_reports_the_same_status() {
     let etcdutl = ::tests::require_etcd("etcdutl");
     let files = tempfile::tempdir().expect("a temporary directory");

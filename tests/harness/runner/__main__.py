@@ -1,11 +1,13 @@
-"""Usage: tests/run [--no-sudo] [ARGUMENT]...
+"""Usage: tests/run [--all] [--no-sudo] [ARGUMENT]...
 
-Fetches the programs that the tests need into the cache, builds the tests and runs them. A test that cannot run is
-counted and named as skipped; if CI is set, it fails the run. An unfiltered run also names the tests with #[ignore],
-which never fail it.
+Without arguments, it runs the quick tests, which need only cargo.
 
+With any, it chooses among all tests: it fetches the programs that they need into the cache, builds them and runs them.
+A test that cannot run is counted and named as skipped; if CI is set, it fails the run.
+
+  --all      Run everything, with the store optimized as in the gate.
   --no-sudo  Do not ask for sudo, and skip the tests that need root.
-  ARGUMENT   An argument of `cargo nextest run`, as in `tests/run --test e2e doctor`."""
+  ARGUMENT   An argument of `cargo nextest run`, as in `tests/run doctor` or `tests/run --test e2e doctor`."""
 
 import os
 import signal
@@ -15,6 +17,7 @@ import sys
 from . import nextest, outcome, sudo
 
 AS_ROOT = ".ci/as-root"
+OPTIMIZED = ".ci/cargo.toml"
 
 
 def main(arguments: list[str]) -> str | None:
@@ -22,7 +25,8 @@ def main(arguments: list[str]) -> str | None:
     if {"-h", "--help"} & set(arguments):
         print(__doc__)
         return None
-    for_build, for_run = nextest.split([word for word in arguments if word != "--no-sudo"])
+    for_build, for_run = nextest.split([word for word in arguments if word not in ("--all", "--no-sudo")])
+    profile = ["--config", OPTIMIZED] if "--all" in arguments else []
     root = os.geteuid() == 0 or ("--no-sudo" not in arguments and sudo.request())
     if not root:
         print("Running without sudo: the tests that need root will be skipped.", flush=True)
@@ -34,13 +38,13 @@ def main(arguments: list[str]) -> str | None:
         root = False
     if for_build:
         # Some tests run examples, which a selection of targets would not build.
-        subprocess.check_call(["cargo", "build", "--locked", "--workspace", "--bins", "--examples"])
-    nextest.build(for_build)
+        subprocess.check_call(["cargo", "build", *profile, "--locked", "--workspace", "--bins", "--examples"])
+    nextest.build([*profile, *for_build])
     ignored: list[str] = []
     if not for_build and not for_run:
-        ignored = nextest.ignored()
+        ignored = nextest.left_out()
         # nextest runs no documentation tests.
-        subprocess.check_call(["cargo", "test", "--locked", "--package", "cel", "--doc"])
+        subprocess.check_call(["cargo", "test", *profile, "--locked", "--package", "cel", "--doc"])
 
     # Ctrl-C reaches nextest too, which stops the tests and reports those that have finished.
     signal.signal(signal.SIGINT, lambda *_: None)

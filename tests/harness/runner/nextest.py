@@ -2,12 +2,16 @@
 
 import argparse
 import json
+import os
 import re
 import subprocess
 import sys
 from pathlib import Path
 
+from .outcome import CANNOT_RUN
+
 STORE = Path("target/nextest")
+CONFIG, SCALED_CONFIG = Path(".config/nextest.toml"), STORE / "config.toml"
 BINARIES, METADATA, JUNIT = STORE / "binaries.json", STORE / "metadata.json", STORE / "default/junit.xml"
 FINISHED_BUILD = (f"--binaries-metadata={BINARIES}", f"--cargo-metadata={METADATA}")
 # Cargo's options, which nextest refuses together with a finished build.
@@ -19,7 +23,10 @@ VALUED = (
     "--package", "-p", "--exclude", "--bin", "--example", "--test", "--bench", "--features", "-F", "--build-jobs",
     "--cargo-profile", "--target", "--target-dir",
 )
-FINISHED = re.compile(r" *[A-Z][A-Z0-9 +-]* \[ *[\d.]+s\] \( *(\d+)/(\d+)\)")
+FINISHED = re.compile(r" *(?P<status>[A-Z][A-Z0-9 +-]*) \[ *[\d.]+s\] \( *(?P<number>\d+)/(?P<all>\d+)\)")
+PASSED = ("PASS", "LEAK", "SLOW")
+PER_TWO_CORES = re.compile(r"\d+(?=[ }]*# for each two cores)")
+WITH_IGNORED = "--run-ignored=all"
 PROGRESS_EVERY = 100
 
 
@@ -42,33 +49,73 @@ def build(arguments: list[str]) -> None:
         path.write_bytes(subprocess.check_output(["cargo", *command, "--locked"]))
 
 
-def ignored() -> list[str]:
-    """The names of the tests with #[ignore], which JUNIT omits."""
-    listing = subprocess.check_output(["cargo-nextest", "nextest", "list", *FINISHED_BUILD, "--message-format=json"])
+def left_out() -> list[str]:
+    """The names of the tests that the default filter of CONFIG leaves to trials. JUNIT omits them."""
+    command = ["cargo-nextest", "nextest", "list", *FINISHED_BUILD, WITH_IGNORED, "--message-format=json"]
     return [
         f"{binary} {name}"
-        for binary, suite in json.loads(listing)["rust-suites"].items()
+        for binary, suite in json.loads(subprocess.check_output(command))["rust-suites"].items()
         for name, case in suite["testcases"].items()
-        if case["ignored"]
+        if case["filter-match"]["status"] != "matches"
     ]
 
 
+def scaled(config: str, cores: int) -> str:
+    """Multiplies the marked numbers. Beyond eight cores, memory and the kernel's locks are the limit."""
+    factor = max(1, min(cores, 8) // 2)
+    return PER_TWO_CORES.sub(lambda number: str(int(number[0]) * factor), config)
+
+
+class Printer:
+    """Passes nextest's lines on, and a failure with its output at once.
+
+    A test that cannot run fails too, for nextest. So a failure is withheld up to the message of its first panic.
+    """
+
+    def __init__(self) -> None:
+        self.summary = ""
+        self._withheld: list[str] = []
+        self._is_skipping = False
+
+    def add(self, line: str) -> None:
+        if finished := FINISHED.match(line):
+            self.flush()
+            if finished["status"] not in PASSED:
+                self._withheld.append(line)
+            elif int(finished["number"]) % PROGRESS_EVERY == 0:
+                print(f"{finished['number']:>12} of {finished['all']} tests", file=sys.stderr)
+        elif line.lstrip().startswith("Summary ["):
+            self.flush()
+            self.summary = line
+        elif self._withheld and " panicked at " in self._withheld[-1] and line.lstrip().startswith(CANNOT_RUN):
+            self._withheld, self._is_skipping = [], True
+        elif self._withheld:
+            self._withheld.append(line)
+            if " panicked at " in self._withheld[-2]:
+                self.flush()
+        elif not self._is_skipping and line != "error: test run failed\n":
+            sys.stderr.write(line)
+
+    def flush(self) -> None:
+        sys.stderr.writelines(self._withheld)
+        self._withheld, self._is_skipping = [], False
+
+
 def run(prefix: list[str], arguments: list[str]) -> tuple[int, str]:
-    """Writes JUNIT, and returns the exit code and the summary line. Lines that would call a skip FAIL are withheld."""
+    """Writes JUNIT, and returns the exit code and the summary line."""
     JUNIT.unlink(missing_ok=True)
-    settings = ["NEXTEST_STATUS_LEVEL=pass", "NEXTEST_FINAL_STATUS_LEVEL=none", "NEXTEST_FAILURE_OUTPUT=never"]
+    SCALED_CONFIG.write_text(scaled(CONFIG.read_text(), len(os.sched_getaffinity(0))))
+    settings = ["NEXTEST_STATUS_LEVEL=pass", "NEXTEST_FINAL_STATUS_LEVEL=none", "NEXTEST_FAILURE_OUTPUT=immediate"]
     command = [*prefix, "env", *settings, "CARGO_TERM_COLOR=never", "cargo-nextest", "nextest", "run"]
-    command += [*FINISHED_BUILD, *arguments]
-    summary = ""
+    # #[ignore] keeps a test out of the quick ones. Whoever asks for ignored tests means those of the trials too.
+    asks_for_ignored = any(word.startswith("--run-ignored") for word in arguments)
+    ignored = "--ignore-default-filter" if asks_for_ignored else WITH_IGNORED
+    command += [f"--config-file={SCALED_CONFIG}", *FINISHED_BUILD, ignored, *arguments]
+    printer = Printer()
     # With a terminal as its input, sudo would switch that to raw mode.
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, errors="replace") as process:
         assert process.stderr
         for line in process.stderr:
-            if finished := FINISHED.match(line):
-                if int(finished[1]) % PROGRESS_EVERY == 0:
-                    print(f"{finished[1]:>12} of {finished[2]} tests", file=sys.stderr)
-            elif line.lstrip().startswith("Summary ["):
-                summary = line
-            elif line != "error: test run failed\n":
-                sys.stderr.write(line)
-    return process.returncode, summary
+            printer.add(line)
+    printer.flush()
+    return process.returncode, printer.summary

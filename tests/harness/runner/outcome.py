@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 TESTS_FAILED = 100  # nextest's exit code.
 PANIC = re.compile(r"^thread .* panicked at .*:\n(.*)", re.MULTILINE)
 CANNOT_RUN = "cannot run: "
+SLOWEST = 10
 # An interrupted run has "3/10 tests run".
 COMPLETE = re.compile(r"\] (\d+) tests? run:")
 
@@ -17,6 +18,7 @@ class Outcome:
     skipped: dict[str, list[str]] = field(default_factory=dict)  # Names by reason.
     failed: dict[str, str] = field(default_factory=dict)  # Output by name.
     ignored: list[str] = field(default_factory=list)
+    seconds: dict[str, float] = field(default_factory=dict)  # By name.
 
     @property
     def skips(self) -> int:
@@ -38,6 +40,9 @@ class Outcome:
 
     def report(self) -> str:
         lines = []
+        if len(self.seconds) > SLOWEST:
+            slowest = sorted(self.seconds.items(), key=lambda entry: -entry[1])[:SLOWEST]
+            lines += ["the slowest tests:", *(f"{seconds:8.1f} s  {name}" for name, seconds in slowest)]
         if self.ignored:
             lines.append(f"ignored, run by long trials (tests/README.md) or by another test ({len(self.ignored)}):")
             lines += [f"    {name}" for name in sorted(self.ignored)]
@@ -55,6 +60,7 @@ def parse(junit: bytes) -> Outcome:
     outcome = Outcome()
     for case in ElementTree.fromstring(junit).iter("testcase"):
         name = f"{case.get('classname')} {case.get('name')}"
+        outcome.seconds[name] = float(case.get("time", "0"))
         failures = case.findall("failure") + case.findall("error")
         if not failures:
             outcome.passed += case.find("skipped") is None

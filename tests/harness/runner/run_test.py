@@ -3,6 +3,7 @@
 import contextlib
 import io
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -23,7 +24,11 @@ TESTS = """
 FILES = {
     "Cargo.toml": 'package = { name = "cel", version = "1.0.0", edition = "2024" }',
     "Cargo.lock": 'version = 4\n[[package]]\nname = "cel"\nversion = "1.0.0"',
-    ".config/nextest.toml": 'profile.default = { fail-fast = false, junit.path = "junit.xml" }',
+    ".config/nextest.toml": """[profile.default]
+        fail-fast = false
+        junit.path = "junit.xml"
+        default-filter = 'not test(=long)'""",
+    ".ci/cargo.toml": "",
     ".ci/tools": "#!/bin/sh",
     ".ci/as-root": '#!/bin/sh\nexec "$@"',
     "src/lib.rs": TESTS,
@@ -59,8 +64,14 @@ class Command(unittest.TestCase):
 
     def test_an_unfiltered_run_names_ignored_tests_and_passes_in_ci(self) -> None:
         self.write("src/lib.rs", "#[test] fn passes() {} #[test] #[ignore] fn long() { panic!() }")
-        self.assertIn("(1):\n    cel long\n\n1 passed, 0 failed, 0 skipped, 1 ignored", self.expect(0, CI="1"))
+        output = self.expect(0, "--all", CI="1")
+        self.assertIn("(1):\n    cel long\n\n1 passed, 0 failed, 0 skipped, 1 ignored", output)
         self.assertNotIn("cel long", self.expect(0, "passes"))
+        self.assertIn("FAIL cel long", self.expect(1, "--run-ignored", "only", "long"))
+
+    def test_a_name_finds_a_test_that_the_quick_ones_leave_out(self) -> None:
+        self.write("src/lib.rs", '#[test] #[ignore = "needs root"] fn privileged() {}')
+        self.assertIn("1 passed, 0 failed, 0 skipped", self.expect(0, "privileged"))
 
     def test_failures_that_resemble_skips_are_shown(self) -> None:
         output = self.expect(1)
@@ -85,6 +96,20 @@ class Rules(unittest.TestCase):
         ]:
             outcome = Outcome(passed, {"needs root": ["pods"]})
             self.assertEqual(outcome.error(code, f"Summary [1s] {count} tests run:", strict=False), error)
+
+    def test_a_failure_is_printed_before_the_next_test_ends(self) -> None:
+        for message, is_printed in [("a bug", True), ("cannot run: needs root", False)]:
+            lines = ["  FAIL [ 0.1s] (1/2) cel a", "  thread 'a' panicked at lib.rs:1:", f"  {message}", "  note"]
+            printer = nextest.Printer()
+            with contextlib.redirect_stderr(io.StringIO()) as output:
+                for line in lines:
+                    printer.add(f"{line}\n")
+            self.assertEqual(output.getvalue().splitlines(), lines if is_printed else [])
+
+    def test_the_threads_follow_the_cores(self) -> None:
+        config = "a = 6  # for each two cores\nb = { max = 4 }  # for each two cores\nc = 3"
+        for cores, numbers in [(1, ["6", "4", "3"]), (4, ["12", "8", "3"]), (64, ["24", "16", "3"])]:
+            self.assertEqual(re.findall(r"\d+", nextest.scaled(config, cores)), numbers)
 
     def test_the_options_of_cargo_go_to_the_build(self) -> None:
         run = ["doctor", "--test-threads", "1", "--", "--skip", "slow"]

@@ -2,6 +2,9 @@
 //!
 //! A test that lacks something panics with `cannot run: needs …`. `tests/run` reports it as skipped, or as failed if
 //! `CI` is set. An early return would count as a pass.
+//!
+//! Such a test also has `#[ignore = "needs …"]`, unless its whole program is left to `tests/run --all`. The quick tests
+//! check that, by denying every prerequisite.
 
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -23,7 +26,15 @@ pub fn cannot_run(need: impl Display) -> ! {
     panic!("cannot run: needs {need}")
 }
 
+/// Denies a prerequisite to the quick tests, whatever this machine has.
+fn refuse_if_bare(need: &str) {
+    if std::env::var_os("CORACLE_BARE_HOST").is_some() {
+        cannot_run(format!("{need}, so it has to have #[ignore = \"needs {need}\"]"));
+    }
+}
+
 pub fn require_root() {
+    refuse_if_bare("root");
     if !geteuid().is_root() {
         cannot_run("root");
     }
@@ -40,6 +51,7 @@ pub fn unshare(namespaces: CloneFlags) {
 
 /// Requires that the kernel lets ordinary users create the namespaces of containers.
 pub fn require_user_namespaces() {
+    refuse_if_bare("user namespaces");
     let mut attempt =
         if geteuid().is_root() { as_nobody("unshare") } else { Command::new("unshare") };
     attempt.args(["--user", "--map-root-user", "--mount", "--net", "--pid", "--fork"]);
@@ -56,12 +68,14 @@ pub fn search_path() -> String {
 
 /// The path of a program on `PATH`.
 pub fn require_tool(name: &str) -> PathBuf {
+    refuse_if_bare(name);
     find_in(&split(&search_path()), &[name], |_| true)
         .unwrap_or_else(|| cannot_run(format!("the program {name}")))
 }
 
 /// The path of `etcd`, `etcdctl` or `etcdutl` of release 3.6, which may carry the release in its name.
 pub fn require_etcd(program: &str) -> PathBuf {
+    refuse_if_bare(program);
     let versioned = format!("{program}{ETCD_RELEASE}");
     let version = if program == "etcd" { "--version" } else { "version" };
     let found = find_in(&split(&search_path()), &[versioned.as_str(), program], |path| {
@@ -74,6 +88,7 @@ pub fn require_etcd(program: &str) -> PathBuf {
 
 /// The directory of the upstream CNI plugins: one of `$CNI_PATH` if that is set.
 pub fn require_cni_plugins() -> PathBuf {
+    refuse_if_bare("the CNI plugins");
     let path = std::env::var("CNI_PATH").unwrap_or_else(|_| CNI_DIRECTORIES.to_owned());
     let found = split(&path).into_iter().find(|directory| directory.join("bridge").is_file());
     found.unwrap_or_else(|| cannot_run("the CNI plugins"))

@@ -107,6 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs root"]
     fn a_copy_has_the_owners_modes_times_and_links() {
         ::tests::require_root();
         let directory = tempfile::tempdir().unwrap();

@@ -60,6 +60,7 @@ fn links_in_volumes_stay_links() -> io::Result<()> {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn owners_are_kept_as_far_as_their_ids_exist() -> io::Result<()> {
     tests::require_root();
     // The type, the owner, group and mode in the stream, and those on the disk.

@@ -39,6 +39,7 @@ fn hosts(peer: &str) -> Traffic {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn iptables_reads_saves_and_restores_our_rules() {
     for iptables in ["iptables-nft", "iptables-legacy"] {
         let names = host(&format!(
@@ -76,6 +77,7 @@ fn iptables_reads_saves_and_restores_our_rules() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn the_command_of_a_survey_admits_pods() {
     let nft =
         "nft 'add table inet mine; add chain inet mine in { type filter hook forward priority 0; }
@@ -93,6 +95,7 @@ fn the_command_of_a_survey_admits_pods() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn only_chains_that_drop_by_default_get_rules() {
     let names = host(
         "nft 'add table inet mine; add chain inet mine closed { type filter hook input priority 0; policy drop; }
@@ -112,6 +115,7 @@ fn only_chains_that_drop_by_default_get_rules() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn changes_of_rules_and_policies_are_noticed() {
     host("true");
     let mut changes = Changes::default();
@@ -130,6 +134,7 @@ fn changes_of_rules_and_policies_are_noticed() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn firewalld_admits_pods_whose_interfaces_lead_to_its_trusted_zone() {
     let names = host(
         r#"nft 'add table inet firewalld; add chain inet firewalld filter_IN_trusted
@@ -145,6 +150,7 @@ fn firewalld_admits_pods_whose_interfaces_lead_to_its_trusted_zone() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_table_that_refuses_is_named_with_the_command() {
     let names = host("true");
     // The table is closed to others while the socket of its owner is open.

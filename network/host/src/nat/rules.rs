@@ -136,6 +136,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn rules_name_the_pods_and_spare_the_cluster() {
         let rules = listed("fd00::/56", &[]);
         for action in
@@ -148,6 +149,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn host_ports_are_forwarded_for_others_and_for_the_node_itself() {
         let ports = [("", "TCP"), ("192.0.2.1", "SCTP")].map(|(ip, protocol)| {
             ([10, 244, 0, 5].into(), HostPort::parse(ip, 8080, 80, protocol).unwrap())

@@ -165,6 +165,7 @@ fn meaning(target: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs nginx"]
 async fn what_nginx_refuses_is_refused_and_the_rest_arrives_alike() {
     let (sites, port, directory) = (sites(), free_port(), tempfile::tempdir().unwrap());
     let (mut routes, mut servers, mut backends) = (Routes::default(), String::new(), vec![]);

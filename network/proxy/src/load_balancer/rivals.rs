@@ -71,6 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs root"]
     fn a_host_hears_the_announcements_of_others_alone() {
         let other = Namespace::host(2);
         let link = |own: u8, device: &str| {

@@ -244,6 +244,7 @@ impl Side {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_answers_alike() {
     let program = tests::require_etcd("etcd");
     let mut denied = 0;

@@ -19,6 +19,7 @@ impl Etcdctl {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcdctl"]
 async fn etcdctl_logs_in() {
     const ROOT: &str = "root:pass";
     const ANN: &str = "ann:secret";

@@ -114,6 +114,7 @@ async fn waiters_are_served_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_passes_the_same_lock_cases() {
     let program = tests::require_etcd("etcd");
     let mut etcd = Etcd::start(&program);

@@ -284,6 +284,7 @@ async fn requests_are_answered_as_etcd_answers_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_passes_the_same_gateway_cases() {
     let program = tests::require_etcd("etcd");
     let mut etcd = Etcd::start(&program);

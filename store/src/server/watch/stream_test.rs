@@ -282,6 +282,7 @@ async fn streams_behave_like_etcds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_passes_the_same_stream_cases() {
     let program = tests::require_etcd("etcd");
     shared_cases(|| async {

@@ -204,6 +204,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn a_mount_is_neither_measured_nor_emptied() {
         ::tests::require_root();
         let scene = scene();
