@@ -1,6 +1,7 @@
 //! End-to-end tests of clusters: one test program, so that it is linked once and its tests run in parallel.
 
 mod admission;
+mod advice;
 mod backup_opening;
 mod backup_volumes;
 mod backups;
@@ -64,6 +65,7 @@ mod parts;
 mod pod_network;
 mod pods;
 mod quorum;
+mod readme;
 mod released;
 mod rootless;
 mod rootless_volumes;

@@ -1,5 +1,4 @@
-//! The commands of `README.md` and of the manual's part Start, run in order as a new user types them. Needs root, to
-//! become that user.
+//! The commands of the manual's part Start, run in order as a new user types them. Needs root, to become that user.
 //!
 //! Each page has one shell, with network, mounts and processes of its own: the default ports are then free, and
 //! nothing is left behind.
@@ -10,16 +9,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::{Value, json};
-use tests::{
-    Content, give_to_nobody, install, require_tool, require_user_namespaces, run, run_within,
-    write_oci,
-};
-
-/// The part of the README's first command that installs the binary, and the command that runs the tests. This test
-/// run has done both.
-const INSTALL: &str = "cargo install --locked --path coracle && ";
-const TEST: &str = "tests/run";
+use tests::{give_to_nobody, install, require_tool, require_user_namespaces, run, run_within};
 
 /// Commands that serve until Ctrl-C, and the text that shows that they are ready.
 const SERVERS: [(&str, &str); 2] =
@@ -52,21 +42,6 @@ repeat_until() {
 }
 "#;
 
-/// Stands in for Docker, which needs a daemon and a registry. The image is made by [`write_example_image`].
-const DOCKER: &str = r#"#!/bin/sh
-case " $* " in
-*" build "*) test -f "$4/Dockerfile" ;;
-*" save "*) cat "$HOME/app.tar" ;;
-esac
-"#;
-
-/// Results of the README's and the quick start's commands.
-const FIRST_APPLICATION: [(&str, &str); 3] = [
-    ("curl", "Hello from my own image"),
-    ("coracle status", "default/broken"),
-    ("kubectl logs broken", "/etc/app.conf"),
-];
-
 /// The fenced blocks in a part of a page, each as its language and its text.
 pub(super) fn fenced(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split("```").skip(1).step_by(2).filter_map(|block| block.trim_end().split_once('\n'))
@@ -87,10 +62,10 @@ fn text_for<'a>(table: &[(&str, &'a str)], command: &str) -> Option<&'a str> {
 }
 
 fn script(commands: &[&str], results: &[(&str, &str)]) -> String {
-    let lines = commands.iter().filter(|command| **command != TEST).map(|command| {
+    let lines = commands.iter().map(|command| {
         // The tests have no internet access.
         let offline = "-- --gateway --gateway-definitions ~/definitions.yaml";
-        let command = &command.trim_start_matches(INSTALL).replace("-- --gateway", offline);
+        let command = &command.replace("-- --gateway", offline);
         let line = if command.starts_with(DETACHED) {
             format!("stop; {command}")
         } else if let Some(ready) = text_for(&SERVERS, command) {
@@ -103,25 +78,6 @@ fn script(commands: &[&str], results: &[(&str, &str)]) -> String {
         format!("echo '+' {}\n{line}", quoted(command))
     });
     format!("{FUNCTIONS}{}\nstop\n", Vec::from_iter(lines).join("\n"))
-}
-
-/// The image of `examples/app`, with this host's busybox as its base.
-fn write_example_image(path: &Path) {
-    let instruction = |name: &str| {
-        let mut lines = include_str!("../../examples/app/Dockerfile").lines();
-        lines.find_map(|line| line.strip_prefix(name)).expect(name)
-    };
-    let command: Value = serde_json::from_str(instruction("CMD ")).expect("a list");
-    let config =
-        json!({"Cmd": command, "StopSignal": instruction("STOPSIGNAL "), "Env": ["PATH=/bin"]});
-    let busybox = fs::read(require_tool("busybox")).expect("readable");
-    let page = include_bytes!("../../examples/app/index.html");
-    let files = [
-        Content { path: "bin/httpd", mode: 0o755, bytes: &busybox },
-        Content { path: "bin/cat", mode: 0o755, bytes: &busybox },
-        Content { path: "www/index.html", mode: 0o644, bytes: page },
-    ];
-    write_oci(path, "app:dev", &config, &files).expect("written");
 }
 
 /// Runs the commands of a page. One that begins as a row of `results` is repeated until it prints that row's text,
@@ -144,11 +100,9 @@ fn follow(page: &str, results: &[(&str, &str)]) {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples");
     run(Command::new("cp").arg("-r").arg(examples).arg(path("clone")), "").ok();
     install(&path("home/bin"));
-    write_example_image(&path("home/app.tar"));
-    fs::write(path("home/bin/docker"), DOCKER).expect("written");
     fs::write(path("home/definitions.yaml"), include_str!("gateway/definitions.yaml"))
         .expect("written");
-    for name in ["", "home/definitions.yaml", "home/app.tar", "home/bin/docker"] {
+    for name in ["", "home/definitions.yaml"] {
         fs::set_permissions(path(name), fs::Permissions::from_mode(0o755)).expect("our own");
     }
     let search = std::env::var("PATH").expect("set");
@@ -168,33 +122,25 @@ fn follow(page: &str, results: &[(&str, &str)]) {
 }
 
 #[test]
-fn the_readme_leads_from_a_clone_to_an_application() {
-    let readme = include_str!("../../README.md");
-    let first = blocks(readme).next().expect("a block");
-    assert_eq!(first, [format!("{INSTALL}coracle up").as_str(), TEST]);
-    let restored = [("kubectl --kubeconfig restored/", "web")];
-    follow(readme, &[&FIRST_APPLICATION[..], &restored[..]].concat());
-}
-
-#[test]
 fn the_quick_start_runs_an_application_on_three_nodes() {
-    let nodes = [("kubectl get nodes", "coracle-worker2"), ("kubectl get pods", "coracle-worker")];
     let results = [
-        &FIRST_APPLICATION[..],
-        &nodes[..],
-        &[("coracle explain", "Service default/app, 3 endpoints")],
-    ]
-    .concat();
+        ("coracle kubectl get nodes", "coracle-worker2"),
+        ("coracle kubectl get pods", "coracle-worker"),
+        ("curl", "hello from app-"),
+        ("coracle status", "default/broken"),
+        ("coracle kubectl logs broken", "/etc/app.conf"),
+        ("coracle explain", "Service default/app, 3 endpoints"),
+    ];
     follow(include_str!("../../docs/start/quick-start.md"), &results);
 }
 
 #[test]
 fn three_control_planes_fail_over() {
     let results = [
-        ("kubectl annotate", "annotated"),
-        ("kubectl get namespaces", "no majority"),
-        ("kubectl get namespace default", "without-the-first"),
-        ("kubectl get nodes", "NotReady"),
+        ("coracle kubectl annotate", "annotated"),
+        ("coracle kubectl get namespaces", "no majority"),
+        ("coracle kubectl get namespace default", "without-the-first"),
+        ("coracle kubectl get nodes", "NotReady"),
         ("coracle status", "coracle node heal"),
     ];
     follow(include_str!("../../docs/start/failover.md"), &results);
@@ -204,7 +150,7 @@ fn three_control_planes_fail_over() {
 fn the_tour_shows_pods_store_and_certificates() {
     let results = [
         ("curl -sS http://localhost:30080", "hello from hello-"),
-        ("kubectl logs", "listens on port 8080"),
+        ("coracle kubectl logs", "listens on port 8080"),
         ("curl -sS http://localhost:8080", "hello from web at"),
         ("coracle ctl endpoint status", "IS LEADER"),
         ("etcdctl get", "greeting\nhello"),
@@ -215,13 +161,13 @@ fn the_tour_shows_pods_store_and_certificates() {
 
 #[test]
 fn a_user_of_kind_keeps_the_file() {
-    let results = [("kubectl get nodes", "dev-worker"), ("curl", "hello from hello-")];
+    let results = [("coracle kubectl get nodes", "dev-worker"), ("curl", "hello from hello-")];
     follow(include_str!("../../docs/start/from-kind.md"), &results);
 }
 
 #[test]
 fn a_user_of_k3s_finds_ingress_and_storage() {
-    let results = [("curl", "hello from hello-"), ("kubectl get storageclass", "standard")];
+    let results = [("curl", "hello from hello-"), ("coracle kubectl get storageclass", "standard")];
     follow(include_str!("../../docs/start/from-k3s.md"), &results);
 }
 

@@ -8,13 +8,6 @@ from lab import Failure
 ROOT = Path(__file__).resolve().parents[3]
 README = ROOT / "README.md"
 INSTALL = ROOT / "docs/start/install.md"
-# A reader is slower than a script, so a command that begins like this is repeated until it prints the text.
-RESULTS = {
-    "curl -sS http://localhost": "Hello from my own image",
-    "coracle status": "default/broken",
-    "kubectl logs broken": "/etc/app.conf",
-    "kubectl --kubeconfig restored/": "web",
-}
 
 
 def blocks(text: str) -> list[list[str]]:
@@ -29,26 +22,16 @@ def install_block(words: str) -> list[str]:
     return found[0]
 
 
-def readme_packages(*packages: str) -> str:
-    """The command that installs packages, all of which the README has to name."""
-    if missing := [package for package in packages if f"`{package}`" not in README.read_text()]:
-        raise Failure(f"{README} does not name {', '.join(missing)}")
-    return f"sudo apt install {' '.join(packages)}"
-
-
 class Pages:
     """All commands of the trial. They are read at its start, so that a changed page does not fail it after the build."""
 
     def __init__(self) -> None:
-        (first_command, self.tests), *examples = blocks(README.read_text())
+        [first_command], [self.tests], self.first_answer, *examples = blocks(README.read_text())
         self.build, self.up = first_command.split(" && ")
         self.examples = [line for block in examples for line in block]
-        self.test_packages = readme_packages("python3", "ca-certificates")
         self.example_packages = install_block("uidmap")
         self.build_packages = install_block("gcc")
         [self.build_from_url] = install_block("--git")
         self.script = install_block("install.sh")
         self.deb = install_block(".deb")
         self.checks = install_block("coracle doctor")
-        if unused := [start for start in RESULTS if not any(line.startswith(start) for line in self.examples)]:
-            raise Failure(f"the README has no commands for these rows of RESULTS: {unused}")

@@ -11,7 +11,8 @@ class PagesTest(unittest.TestCase):
     def test_the_readme_begins_with_the_two_commands(self) -> None:
         pages = Pages()
         self.assertRegex(pages.build, "^cargo install ")
-        self.assertEqual((pages.up, pages.tests), ("coracle up", "tests/run"))
+        self.assertRegex(pages.up, "^coracle up -d ")
+        self.assertEqual(pages.tests, "tests/run")
 
     def test_the_debian_package_is_of_this_version(self) -> None:
         version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
