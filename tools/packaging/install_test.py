@@ -84,7 +84,7 @@ class Release(unittest.TestCase):
             env={"PATH": self.path, "HOME": str(self.home), "TMPDIR": str(self.home / "tmp"), **self.variables},
             check=False,
         )
-        self.assertEqual(os.listdir(self.target.parent) + os.listdir(self.home / "tmp"), ["coracle"])
+        self.assertEqual({*os.listdir(self.target.parent), *os.listdir(self.home / "tmp")} - {"kubectl"}, {"coracle"})
         return done.returncode, done.stdout.decode()
 
     def assert_installed(self, base: str) -> str:
@@ -114,6 +114,13 @@ class Release(unittest.TestCase):
         os.mkdir(self.path)
         subprocess.run([str(shutil.which("busybox")), "--install", "-s", self.path], check=True)
         self.assert_installed(self.base)
+        kubectl = self.target.with_name("kubectl")
+        self.assertEqual(os.readlink(kubectl), "coracle")
+        # A kubectl of the user's stays.
+        kubectl.unlink()
+        kubectl.write_bytes(OLD)
+        self.assert_installed(self.base)
+        self.assertEqual(kubectl.read_bytes(), OLD)
 
     def test_a_directory_with_a_program_for_glibc_serves_too(self) -> None:
         for name, content in self.dynamic.items():
