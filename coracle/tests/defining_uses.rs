@@ -1,11 +1,11 @@
 //! The uses that define Coracle, from end to end: a cluster that reconciles, a snapshot with its restore, a Raft
 //! failover, and an undo. They need nothing but the binary, so they run on any host, as any user.
 
-use std::path::Path;
-
 use local::kubernetes::{Api, elements, is_not_found, text};
 use serde_json::{Value, json};
-use tests::{Cluster, Process, Up, coracle, eventually, free_ports, run, until};
+use tests::{Cluster, Process, Up, coracle, eventually, run, until};
+
+use crate::member::three::Members;
 
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/shop/deployments";
 const WEB: &str = "/apis/apps/v1/namespaces/shop/deployments/web";
@@ -107,48 +107,12 @@ fn an_undo_brings_a_deleted_namespace_back_with_its_uids() {
     await_pods(&api, 2);
 }
 
-/// The ports of three members: those for clients, and then those for peers.
-struct Members([u16; 6]);
-
-impl Members {
-    fn url(&self, index: usize) -> String {
-        format!("http://127.0.0.1:{}", self.0[index])
-    }
-
-    fn start(&self, index: usize, directory: &Path) -> Process {
-        let peers: Vec<String> =
-            (0..3).map(|one| format!("m{one}={}", self.url(one + 3))).collect();
-        let mut command = crate::member::store();
-        command.args(["--name", &format!("m{index}"), "--initial-cluster", &peers.join(",")]);
-        command.args(["--listen-client-urls", &self.url(index)]);
-        command.args(["--listen-peer-urls", &self.url(index + 3)]);
-        command.arg("--data-dir").arg(directory.join(format!("m{index}")));
-        Process::start(command)
-    }
-
-    /// Repeats a command of `ctl` at one member until it succeeds.
-    fn ctl(&self, index: usize, line: &str) -> String {
-        until(line, || {
-            let mut ctl = coracle();
-            let answer =
-                run(ctl.args(["ctl", "--endpoints", &self.url(index)]).args(line.split(' ')), "");
-            if answer.succeeded() { Ok(answer.stdout) } else { Err(answer.stderr) }
-        })
-    }
-
-    fn leads(&self, index: usize) -> bool {
-        let status: Value =
-            serde_json::from_str(&self.ctl(index, "endpoint status -w json")).expect("JSON");
-        status[0]["Status"]["leader"] == status[0]["Status"]["header"]["member_id"]
-    }
-}
-
 #[test]
 fn acknowledged_writes_survive_the_death_of_the_leader() {
     let directory = tempfile::tempdir().expect("a directory");
-    let members = Members(free_ports());
+    let members = Members::on_free_ports();
     let mut processes: Vec<Process> =
-        (0..3).map(|one| members.start(one, directory.path())).collect();
+        (0..3).map(|one| members.start(one, directory.path(), "only")).collect();
     let leader = until("a leader", || (0..3).find(|one| members.leads(*one)).ok_or("none"));
     members.ctl(leader, "put key/1 before");
     // A process is killed when it is dropped.
@@ -157,6 +121,6 @@ fn acknowledged_writes_survive_the_death_of_the_leader() {
     let survivor = (leader + 1) % 3;
     members.ctl(survivor, "put key/2 after");
     assert_eq!(members.ctl(survivor, "get --prefix key --print-value-only"), "before\nafter\n");
-    processes.push(members.start(leader, directory.path()));
+    processes.push(members.start(leader, directory.path(), "only"));
     assert_eq!(members.ctl(leader, "get --prefix key --print-value-only"), "before\nafter\n");
 }

@@ -503,3 +503,26 @@ fn made_certificates_serve_and_stay() {
     drop(start_member(command()));
     assert_eq!(std::fs::read(data.join("fixtures/client/cert.pem")).expect("it is there"), made);
 }
+
+#[test]
+fn a_store_is_created_anew_in_place_one_member_at_a_time() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let members = crate::member::three::Members::on_free_ports();
+    let start = |index, name| members.start(index, directory.path(), name);
+    let mut running = [0, 1, 2].map(|index| start(index, "old"));
+    (0..3).for_each(|index| drop(members.ctl(index, "put key old")));
+
+    running[0].end(Signal::SIGTERM);
+    let mut refused = start(0, "new");
+    assert!(!refused.wait().success() && refused.whole_log().contains("another history"));
+    // Its supervisor starts it again, which succeeds once the old store has lost its quorum.
+    for index in [1, 0, 2] {
+        if index != 0 {
+            running[index].end(Signal::SIGTERM);
+        }
+        running[index] = start(index, "new");
+    }
+    for index in 0..3 {
+        assert_eq!(members.ctl(index, "get key") + &members.ctl(index, "alarm list"), "");
+    }
+}

@@ -1,5 +1,7 @@
 //! Commands, clients and certificates for store members.
 
+pub mod three;
+
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
