@@ -124,6 +124,17 @@ fn the_errors_of_up_lead_to_a_cluster() {
 }
 
 #[test]
+fn a_young_cluster_tells_its_age_and_a_moment_that_it_has() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d --runtime none; kubectl create configmap late");
+    let text = shell.run("coracle undo -n default --to 10m").err();
+    assert!(text.contains("has kept one for only") && !text.contains("backup"), "{text}");
+    let moment = text.split('`').nth(1).expect(&text);
+    shell.ok(&format!("coracle undo configmap/late {moment} --yes"));
+    shell.refuses("kubectl get configmap late", "not found");
+}
+
+#[test]
 fn an_interrupted_start_leaves_no_cluster() {
     let shell = Shell::new();
     // It waits for a store that is not there. With job control, the shell leaves the command its Ctrl-C.

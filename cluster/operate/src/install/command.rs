@@ -126,6 +126,12 @@ impl Install {
             return Ok(());
         }
         self.check(&service)?;
+        if let Some(record) = &job.record
+            && self.starts()
+            && local::data_dir::running(&job.data_dir).is_some()
+        {
+            run::up::check_change(record, &job.data_dir)?;
+        }
         let binary = root.unwrap_or(Path::new("/")).join(binary.strip_prefix("/")?);
         if binary.canonicalize().ok() != Some(own) {
             create_parent(&binary)?;

@@ -10,7 +10,7 @@ use settings::cluster_file::Resolved;
 use settings::flags::declares;
 use settings::kinds::Kind;
 use settings::kubelet::upstream;
-use settings::{Role, Values, cluster_file, key};
+use settings::{Record, Role, Values, cluster_file, key};
 
 use super::Install;
 use crate::{Host, backup};
@@ -27,6 +27,8 @@ pub struct Job {
     pub repository: Option<PathBuf>,
     /// Assignments of variables.
     pub environment: Vec<String>,
+    /// Its settings, if it runs a control plane.
+    pub record: Option<Record>,
 }
 
 impl Job {
@@ -115,6 +117,9 @@ impl Job {
                 Manager::User => PLACE_VARIABLES.into_iter().filter_map(assignment).collect(),
             },
             repository,
+            record: Role::named(role)
+                .filter(|role| matches!(role, Role::Up | Role::Server))
+                .map(|role| Record { role, values: resolved }),
         })
     }
 }

@@ -90,6 +90,7 @@ mod tests {
     fn only_an_unedited_unit_is_renewed() {
         let (service, data_dir) = (Service::of_system("server"), Path::new("/srv/a"));
         let job = Job {
+            record: None,
             line: "server --data-dir=/srv/a".into(),
             token: None,
             data_dir: data_dir.into(),

@@ -104,6 +104,7 @@ mod tests {
             assert_eq!(runs(&earlier, directory.as_ref()), expected, "{line} {directory}");
             let own = line.split([' ', '=']).nth(2).unwrap_or("/var/lib/coracle");
             let job = super::Job {
+                record: None,
                 line: line.into(),
                 token: None,
                 data_dir: own.into(),

@@ -13,8 +13,9 @@ use local::node_name;
 use local::nodes::Roster;
 use run_isolated::choice;
 use run_process::inside;
-use settings::Record;
 use settings::cluster::{Settings, service_ranges};
+use settings::server::ServerSettings;
+use settings::{Record, Role};
 
 use super::command::keeping_version;
 use crate::node::plan::has_run_pods;
@@ -40,11 +41,19 @@ pub fn settle(record: &Record, data_dir: &Path) -> anyhow::Result<Settings> {
     Ok(options)
 }
 
-/// As [`settle`], for new settings of a cluster that still runs with its old ones.
+/// Refuses new settings of `up` or `server` for a cluster that still runs with its old ones.
 pub fn check_change(record: &Record, data_dir: &Path) -> anyhow::Result<()> {
-    let options = settle(record, data_dir)?;
+    let options = if record.role == Role::Server {
+        ServerSettings::of(&keeping_version(record, data_dir)?)?.up
+    } else {
+        settle(record, data_dir)?
+    };
     settings::cluster_file::check_files(&options)?;
     options.service_ranges.check_change(data_dir)?;
+    // The remaining checks know only the ranges and ports of `up`.
+    if record.role == Role::Server {
+        return Ok(());
+    }
     if options.containers.kind(options.runtime) == RuntimeKind::Cri {
         let endpoint = record.cri_endpoint().unwrap_or(settings::node::runtime::CONTAINERD);
         let socket = Path::new(endpoint.trim_start_matches("unix://"));
@@ -61,6 +70,9 @@ pub fn check_change(record: &Record, data_dir: &Path) -> anyhow::Result<()> {
         }
     }
     let present = Record::of_directory(data_dir)?.context("the cluster is not ready; try again")?;
+    if present.role != Role::Up {
+        return Ok(());
+    }
     super::new_ports::check(&options, &present.settings()?, data_dir)
 }
 
