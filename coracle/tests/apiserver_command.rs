@@ -103,6 +103,7 @@ fn the_api_is_served_on_etcd() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn the_api_is_served_on_the_store_alone() {
     serves_on(store);
 }

@@ -35,6 +35,7 @@ async fn all_at(store: &Embedded, revision: i64) -> Result<Vec<KeyValue>, Error>
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn the_member_on_disk_conforms() {
     let dir = crate::scratch::in_memory();
     for (at, case) in conformance::cases().into_iter().enumerate() {

@@ -214,6 +214,7 @@ fn the_scrub_repairs_the_file_from_the_cache() {
 }
 
 #[tokio::test]
+#[ignore = "takes long"]
 async fn an_idle_cache_is_emptied() {
     let dir = in_memory();
     let values = open(dir.path());

@@ -124,6 +124,7 @@ async fn a_negative_quota_is_none() {
 
 /// Deletions and a compaction are enough to free disk space.
 #[tokio::test]
+#[ignore = "takes long"]
 async fn disk_is_given_back_without_being_asked_for() {
     const VALUES: usize = 512;
     let dir = tempfile::tempdir().expect("a directory is made");

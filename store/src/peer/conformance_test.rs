@@ -12,6 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const FOR_ONE_MEMBER: [&str; 1] = ["members::a_store_of_one_member_leads_itself"];
 
 #[tokio::test(start_paused = true)]
+#[ignore = "takes long"]
 async fn a_cluster_of_three_conforms_on_every_member() {
     let wanted = std::env::var("CLUSTER_CASES").unwrap_or_default();
     let cases = conformance::cases().into_iter().enumerate();

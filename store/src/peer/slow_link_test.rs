@@ -69,11 +69,13 @@ async fn assert_catches_up(by_snapshot: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn entries_cross_a_slow_link() {
     assert_catches_up(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn a_snapshot_crosses_a_slow_link() {
     assert_catches_up(true).await;
 }

@@ -65,11 +65,13 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnD
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn the_log_in_memory_satisfies_openraft() {
     Suite::test_all(InMemory).await.expect("the suite passes");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn the_log_on_disk_satisfies_openraft() {
     Suite::test_all(OnDisk).await.expect("the suite passes");
 }

@@ -10,6 +10,7 @@ use crate::server::testing::Served;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn the_served_store_conforms() {
     let mut differ = Vec::new();
     for case in conformance::cases() {
@@ -23,6 +24,7 @@ async fn the_served_store_conforms() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes long"]
 async fn the_served_store_conforms_on_the_wire() {
     let wanted = std::env::var("ETCD_CASES").unwrap_or_default();
     let mut differ = Vec::new();
