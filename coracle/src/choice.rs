@@ -41,7 +41,8 @@ fn for_ctl(chosen: Chosen) -> ctl::Choice {
     ctl::Choice {
         message: chosen.message(),
         stopped: chosen.cluster.stopped_message().filter(|_| chosen.cluster.exists()),
-        is_shown: chosen.reason == Reason::Context,
+        is_shown: chosen.reason == Reason::Context
+            && Places::of_user().is_ok_and(|places| places.of_up() != chosen.cluster),
         data_dir: chosen.cluster.data_dir,
     }
 }

@@ -84,10 +84,21 @@ fn for_command(words: &[&str]) -> Option<(String, String)> {
     if ours == "rm" && rest.contains(&"--all") {
         return Some((theirs.to_owned(), "rm --all".to_owned()));
     }
+    let operands: Vec<&str> = rest.iter().copied().take_while(|word| is_name(word)).collect();
+    if theirs == "create" && operands.len() > 1 {
+        let words: Vec<String> = words.iter().map(|word| local::quote(word)).collect();
+        return Some((theirs.to_owned(), format!("kubectl {}", words.join(" "))));
+    }
     let takes_name = theirs.contains("cluster") || matches!(theirs, "create" | "kubeconfig");
-    let operand =
-        rest.iter().copied().take_while(|word| is_name(word)).last().filter(|_| takes_name);
-    Some((theirs.to_owned(), with_cluster(ours, named(rest).or(operand))))
+    // For kind, -n is short for --name. kubectl's `get` has the namespace there.
+    let rest: Vec<&str> = rest
+        .iter()
+        .map(|word| if *word == "-n" && theirs != "get" { "--name" } else { word })
+        .collect();
+    let name = named(&rest).or(operands.last().copied().filter(|_| takes_name));
+    // The line may name its cluster in a way that is not known here.
+    let placeholder = (matches!(ours, "rm" | "down") && !rest.is_empty()).then_some("NAME");
+    Some((theirs.to_owned(), with_cluster(ours, name.or(placeholder))))
 }
 
 fn for_argument(error: &clap::Error, words: &[&str]) -> Option<(String, String)> {
@@ -163,6 +174,9 @@ mod tests {
             ("create cluster --name dev", Some("up -d --cluster dev")),
             ("delete cluster --name=dev", Some("rm --cluster dev")),
             ("delete cluster dev", Some("rm --cluster dev")),
+            ("delete cluster -n dev", Some("rm --cluster dev")),
+            ("delete cluster --kubeconfig file dev", Some("rm --cluster NAME")),
+            ("create namespace shop", Some("kubectl create namespace shop")),
             ("get clusters", Some("ls")),
             ("ui", Some("dashboard")),
             ("up -d --name dev --nodes 2", Some("up -d --nodes 2 --cluster dev")),

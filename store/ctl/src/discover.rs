@@ -42,7 +42,7 @@ pub struct Choice {
     pub message: Option<String>,
     /// Tells the user that it is stopped, and how to start it. `None` if it runs or does not exist.
     pub stopped: Option<String>,
-    /// True if it is kubectl's current context.
+    /// True if it is kubectl's current context, and not the default cluster.
     pub is_shown: bool,
 }
 
@@ -103,9 +103,11 @@ impl Finder<'_> {
         }
         let is_shown = usual.as_ref().is_some_and(|choice| choice.is_shown);
         let stopped = usual.and_then(|choice| choice.stopped).filter(|_| self.is_speaking(global));
+        if let Some(stopped) = stopped.as_ref().filter(|_| is_shown) {
+            anyhow::bail!("{stopped}");
+        }
         // Scripts stop the default cluster, and then talk to a store or a cluster that they have started elsewhere.
-        let others = if is_shown && stopped.is_some() { Vec::new() } else { running() };
-        match &others[..] {
+        match &running()[..] {
             [] => match stopped.filter(|_| !is_default_endpoint_open()) {
                 Some(stopped) => Err(anyhow::Error::msg(stopped)),
                 None => Ok(None),

@@ -219,9 +219,11 @@ impl Change {
             && (!has_context || View::of_kubectl().cluster() == Some(&chosen.cluster));
         let has_change = !self.flags.is_empty() || !self.unset.is_empty() || self.config.is_some();
         if has_change && !is_alone && !chosen.reason.is_explicit() {
-            let flags: Vec<String> = self.flags.iter().map(|flag| quote(flag)).collect();
-            let flags =
-                if flags.is_empty() { String::new() } else { format!(" -- {}", flags.join(" ")) };
+            let unset = self.unset.iter().map(|flag| format!("--unset={flag}"));
+            let config = self.config.iter().map(|file| format!("--config={}", file.display()));
+            let separator = (!self.flags.is_empty()).then(|| "--".to_owned());
+            let words = unset.chain(config).chain(separator).chain(self.flags.iter().cloned());
+            let flags: String = words.map(|word| " ".to_owned() + &quote(&word)).collect();
             bail!(Usage(format!(
                 "several clusters could be meant; name one, as in `{}{flags}`",
                 chosen.cluster.set_command()

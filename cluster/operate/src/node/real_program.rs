@@ -32,7 +32,7 @@ fn is_wrapper(program: &Path) -> bool {
     let mut start = Vec::new();
     let read =
         File::open(program).and_then(|file| file.take(MAX_WRAPPER_BYTES).read_to_end(&mut start));
-    let text = String::from_utf8_lossy(&start);
+    let text = String::from_utf8_lossy(&start).replace(['"', '\''], "");
     let name = program.file_name().unwrap_or_default().to_string_lossy();
     read.is_ok()
         && text.starts_with("#!")
