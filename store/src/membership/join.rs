@@ -131,7 +131,9 @@ fn decide(config: &Config, reports: &[Report], replacing: Option<u64>) -> Result
     }
     let wrong =
         |reason: String| Err(format!("error validating peerURLs {}: {reason}", shown(members)));
-    if replacing.is_none() {
+    // A start that was killed during its replacement has left no note of that.
+    let is_resumed = me.is_some_and(|me| is_replacement(cluster_id, me.id));
+    if replacing.is_none() && !is_resumed {
         if members.iter().map(|member| &member.peer_urls).collect_set().len() != initial.len() {
             return wrong("member count is unequal".into());
         }
@@ -148,6 +150,16 @@ fn decide(config: &Config, reports: &[Report], replacing: Option<u64>) -> Result
     }
 }
 
+/// The id of a member that replaces a lost one. Its lower half is a checksum, which tells it from one of `member add`.
+fn replacement_id(cluster_id: u64, random: u32) -> u64 {
+    let checksum = crc32c::crc32c_append(random, &cluster_id.to_be_bytes());
+    u64::from(random) << 32 | u64::from(checksum)
+}
+
+fn is_replacement(cluster_id: u64, id: u64) -> bool {
+    id == replacement_id(cluster_id, (id >> 32) as u32)
+}
+
 /// The initial member with the peer URLs of `member`.
 fn described<'a>(
     initial: &'a [InitialMember],
@@ -160,7 +172,8 @@ fn described<'a>(
 /// Asks the leader for the replacement. Fails only if no further attempt can succeed; the next reports tell
 /// the outcome.
 async fn replace(network: &dyn Network, leader: &[String], lost: Identity) -> Result<(), String> {
-    let replacement = pb::ReplaceMember { lost: lost.member_id, id: rand::random::<u64>().max(1) };
+    let id = replacement_id(lost.cluster_id, rand::random::<u32>().max(1));
+    let replacement = pb::ReplaceMember { lost: lost.member_id, id };
     let change = pb::ChangeMembers { change: Some(Change::Replace(replacement)) };
     let caller = CallerIdentity {
         cluster_id: lost.cluster_id,
@@ -205,6 +218,14 @@ mod tests {
     /// The step of member `b`, if member 1 at `a` reports members with these ids, URLs and names.
     fn step(members: &[(u64, &str, &str)], leader: Option<u64>) -> Result<Step, String> {
         step_while(None, members.len(), members, leader)
+    }
+
+    #[test]
+    fn a_replacement_is_resumed_with_outdated_flags_and_an_added_member_is_not() {
+        let start = |id| step(&[(1, "a", "a"), (id, "b", ""), (3, "c", "c")], Some(1));
+        let member_id = replacement_id(9, 7);
+        assert_eq!(start(member_id), Ok(Step::Join(Identity { cluster_id: 9, member_id })));
+        assert!(start(member_id + 1).is_err_and(|error| error.contains("member count is unequal")));
     }
 
     /// The same during a replacement, if the reporter's log has only the first `logged` members.
