@@ -70,7 +70,7 @@ macro_rules! deliberate_bugs {
 // store makes a test slow, `robustness simulate --bug NAME --seeds 400 --until-failure` finds another.
 deliberate_bugs! {
     acknowledge_before_sync: 44,
-    leader_restored: 8,
+    leader_restored: 469,
     cache_believed: 33,
     segments_removed_together: 297,
     vote_not_written: 3,
