@@ -84,8 +84,11 @@ jobs:
       - name: Install the toolchain, from which the notices are generated
         run: rustup toolchain install
       - name: Pack both architectures
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
         run: >-
           tools/packaging/build
+          ${TAG:+"--url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$TAG"}
           --binary target/binaries/x86_64-unknown-linux-musl/coracle
           --binary target/binaries/aarch64-unknown-linux-musl/coracle
       - uses: actions/upload-artifact@v4

@@ -5,14 +5,19 @@ set -eu
 
 # True in a release's install-k3s.sh, which always installs a service, as k3s's script does.
 always_service=false
+# The address at which this release is published, if its builder has named one.
+release_url=''
+# The lines in which k3s.yaml differs from the administrator's kubeconfig.
+naming='^#|name: |cluster: |user: |^current-context: '
 
 usage() {
     cat <<'END'
-Usage: sh install.sh [--dir DIR] BASE [server|agent] [FLAG]...
+Usage: sh install.sh [--dir DIR] [BASE] [server|agent] [FLAG]...
 
 Installs the program `coracle` for this machine, after it has verified its checksum.
 
   BASE       URL or directory with the files of a release: SHA256SUMS and coracle-*.tar.gz
+             [default: $CORACLE_RELEASE_URL, else the address that the release was built with]
   --dir DIR  Directory for the program [default: /usr/local/bin for root, else ~/.local/bin]
 
 With a role or flags, or with k3s's variables or config.yaml on a new host, it also installs a service that has k3s's
@@ -45,20 +50,19 @@ read_arguments() {
                 shift
                 ;;
             --dir=*) directory=${1#--dir=} ;;
-            -*)
-                [ -n "$base" ] || misuse "there is no option $1"
-                break
-                ;;
+            -* | server | agent) break ;;
             *)
-                case ${base:+$1} in server | agent) break ;; esac
                 [ -z "$base" ] || misuse "there is one BASE, so leave out $1"
-                base=${1%/}
+                base=$1
                 ;;
         esac
         shift
     done
     further=$#
-    [ -n "$base" ] || misuse "name the place of the release's files"
+    base=${base:-${CORACLE_RELEASE_URL:-$release_url}}
+    [ -n "$base" ] ||
+        misuse "this script does not know the place of the release's files; name it first, or in CORACLE_RELEASE_URL"
+    base=${base%/}
     if [ -z "$directory" ] && [ "$(id -u)" = 0 ]; then
         directory=/usr/local/bin
     elif [ -z "$directory" ]; then
@@ -164,9 +168,21 @@ advise() {
 offer_kubectl() {
     ! has kubectl && [ ! -e "$directory/kubectl" ] && [ ! -L "$directory/kubectl" ] || return 0
     if [ "${INSTALL_K3S_SYMLINK:-}" != skip ] && ln -s coracle "$directory/kubectl" 2>/dev/null; then
-        echo "installed $directory/kubectl, which fetches the official kubectl at its first use"
+        echo "installed $directory/kubectl, which fetches and runs the official kubectl"
     else
         echo "note: your PATH has no kubectl; \`$program kubectl\` fetches and runs the official one"
+    fi
+}
+
+# Unless the host has a kubectl, has the program fetch and verify one for all users, while the installer's proxy or
+# mirror is set. The lines after k3s's often run as another user.
+fetch_kubectl() {
+    [ "$(id -u)" = 0 ] || return 0
+    case ${INSTALL_K3S_SKIP_DOWNLOAD:-} in true | binary) return 0 ;; esac
+    if ! XDG_CACHE_HOME=/var/cache "$target" kubectl version --client </dev/null >/dev/null; then
+        echo "warning: this host has no kubectl yet; each use of it tries the download again" >&2
+    elif [ -d /var/cache/coracle/kubectl ]; then
+        chmod 755 /var/cache/coracle /var/cache/coracle/kubectl /var/cache/coracle/kubectl/*/
     fi
 }
 
@@ -216,7 +232,8 @@ write_script() {
     {
         printf '#!/bin/sh\n%s\nset -eu\n' "$mark"
         printf '%s=%s\n' bin "$(quoted "$directory")" role "$role" data "$(quoted "$data")" config "$(quoted "$config")" \
-            unit "$unit" mount "$(quoted "$mount")" second_name "$second_name" kubeconfig "$(quoted "$kubeconfig")"
+            unit "$unit" mount "$(quoted "$mount")" second_name "$second_name" kubeconfig "$(quoted "$kubeconfig")" \
+            naming "$(quoted "$naming")"
         cat <<'END'
 [ "$(id -u)" = 0 ] || exec sudo sh "$0" "$@"
 END
@@ -243,7 +260,8 @@ grep -q -s -x -F "$mount" "$unit" || doubt "coracle-$role no longer runs in $dat
     doubt "this host has not left its cluster; if other servers go on, run \`coracle server rm\` on one"
 "$bin/coracle" uninstall "$role"
 for copy in "$kubeconfig" /etc/rancher/k3s/k3s.yaml; do
-    ! grep -s -v '^- {name: default,' "$copy" | cmp -s - "$data/admin.kubeconfig" || rm -f "$copy"
+    own=$(grep -s -v -E "$naming" "$data/admin.kubeconfig") || break
+    [ "$(grep -s -v -E "$naming" "$copy")" != "$own" ] || rm -f "$copy"
 done
 [ ! -d "$data" ] || "$bin/coracle" clean --now --data-dir "$data"
 "$bin/coracle" reset --force --skip-phases remove-etcd-member --data-dir "$data"
@@ -301,7 +319,10 @@ offer_kubeconfig() {
     [ "$role" = server ] && [ ! -e "$kubeconfig" ] && [ ! -L "$kubeconfig" ] || return 0
     mkdir -p "${kubeconfig%/*}" || return 0
     original=/etc/rancher/k3s/k3s.yaml
-    grep -s -v '^- {name: default,' "$original" | cmp -s - "$data/admin.kubeconfig" || original=$data/admin.kubeconfig
+    if ! own=$(grep -s -v -E "$naming" "$data/admin.kubeconfig") ||
+        [ "$(grep -s -v -E "$naming" "$original")" != "$own" ]; then
+        original=$data/admin.kubeconfig
+    fi
     (
         umask 077
         { cat "$original" 2>/dev/null || echo "# Coracle's server fills this file."; } >"$kubeconfig"
@@ -402,6 +423,7 @@ install_service() {
     }
     [ "${INSTALL_K3S_SKIP_ENABLE:-}" != true ] || systemctl disable "coracle-$role"
     offer_names
+    [ "$role" != server ] || fetch_kubectl
 }
 
 get_program() {

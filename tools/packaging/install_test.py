@@ -28,10 +28,11 @@ int main(int count, char **words) {
 OLD = b"the program of an earlier release"
 
 
-def release(directory: Path, *flags: str) -> dict[str, bytes]:
+def release(directory: Path, *flags: str, url: str | None = None) -> dict[str, bytes]:
     binary, out = directory / "program", Path(tempfile.mkdtemp(dir=directory))
     subprocess.run(["cc", *flags, "-x", "c", "-o", binary, "-"], input=PROGRAM, text=True, check=True)
-    subprocess.run([HERE / "build", "--binary", binary, "--out", out], stdout=subprocess.DEVNULL, check=True)
+    options = ["--url", url] if url else []
+    subprocess.run([HERE / "build", "--binary", binary, "--out", out, *options], stdout=subprocess.DEVNULL, check=True)
     return {path.name: path.read_bytes() for path in out.iterdir()}
 
 
@@ -230,8 +231,42 @@ class Release(unittest.TestCase):
             done = subprocess.run(command, cwd=self.home, env=variables, capture_output=True, check=False)
             self.assertEqual(done.returncode, expected, done.stderr)
 
-    def test_there_is_no_default_address(self) -> None:
-        self.assert_refused("Usage:", code=2)
+    def test_the_uninstall_script_deletes_only_copies_of_its_clusters_kubeconfig(self) -> None:
+        functions = self.files["install.sh"].decode().removesuffix('{ main "$@"; }\n')
+        functions = functions.replace("/etc/rancher/k3s/k3s.yaml", "k3s.yaml")
+        names = "directory=$PWD role=server k3s_unit=k3s data=. config=c kubeconfig=k second_name=s unit=unit mount=ours"
+        subprocess.run(["/bin/sh", "-c", f"{functions}{names}; write_scripts"], cwd=self.home, check=True)
+        # The step after the copies ends the script.
+        for name, body in [("id", "echo 0"), ("coracle", '[ "$1" != clean ] || exit 9')]:
+            (self.home / name).write_text(f"#!/bin/sh\n{body}\n")
+            (self.home / name).chmod(0o755)
+        (self.home / "unit").write_text("ours")
+        admin = "- name: coracle\n    cluster: coracle\ncurrent-context: coracle\n    client-key-data: a\n"
+        (self.home / "admin.kubeconfig").write_text(admin)
+        renamed = admin.replace("coracle", "default")
+        for copy, stays in [
+            (f"# Written by Coracle's server.\n{renamed}", False),
+            (f"- {{name: default, context: {{cluster: coracle, user: coracle}}}}\n{admin}", False),
+            (renamed.replace("data: a", "data: b"), True),
+            (f"{renamed}- name: other\n    token: b\n", True),
+        ]:
+            (self.home / "k").write_text(copy)
+            variables = {"PATH": f"{self.home}:{self.path}"}
+            done = subprocess.run(["./k3s-uninstall.sh"], cwd=self.home, env=variables, check=False)
+            self.assertEqual((done.returncode, (self.home / "k").exists()), (9, stays), copy)
+
+    def test_the_address_is_the_argument_or_the_variable_or_the_builders(self) -> None:
+        script = release(self.home, "-static", url=self.base)["install-k3s.sh"]
+        self.variables = {"K3S_CONFIG_FILE": str(self.home / "config.yaml"), "INSTALL_K3S_SKIP_START": "true"}
+        for line, expected in [("", "|server|"), ("agent", "|agent|"), ("--disable traefik", "|--disable|traefik|")]:
+            self.assertIn(expected, self.install(*line.split(), script=script)[1])
+        self.variables = {"CORACLE_RELEASE_URL": f"{self.base}mirror"}
+        self.assertIn(f"cannot get {self.base}mirror/", self.install(script=script)[1])
+        self.assert_installed(self.base)
+
+    def test_a_release_without_an_address_guesses_none(self) -> None:
+        self.assert_refused("CORACLE_RELEASE_URL\n", code=2)
+        self.assert_refused("CORACLE_RELEASE_URL\n", "server", "--cluster-init", code=2)
         self.assert_refused("neither a directory nor a URL", "localhost/v1", code=2)
 
     def test_the_metadata_of_binstall_leads_to_the_program(self) -> None:
