@@ -39,8 +39,10 @@ pub(super) fn unacknowledged(socket: RawFd) -> io::Result<u64> {
     Ok(bytes.into())
 }
 
-pub(super) fn limit_unsent(socket: RawFd) -> io::Result<()> {
-    set_option(socket, libc::IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, &MAX_UNSENT_BYTES)
+pub(super) fn limit_unsent(socket: RawFd, is_limited: bool) -> io::Result<()> {
+    const AS_THE_HOST: libc::c_int = 0;
+    let bytes = if is_limited { MAX_UNSENT_BYTES } else { AS_THE_HOST };
+    set_option(socket, libc::IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, &bytes)
 }
 
 /// Makes the close a reset, which frees the queues at once.

@@ -30,6 +30,9 @@ const FULL_BUFFER_BYTES: usize = MAX_HEAD_BYTES as usize;
 const SMALL_READ_BYTES: u64 = (16 << 10) - 1;
 /// Reads stay small until a socket has passed on more than the buffers behind it can hold.
 const SMALL_READS_UNTIL: u64 = 1 << 20;
+/// A short queue costs a fast download half as much again in wake-ups. So a socket may queue what the kernel allows,
+/// usually 4 MiB, once it has passed on several times that.
+const SHORT_QUEUE_UNTIL: u64 = 16 << 20;
 /// Reads and queues below this size are not worth an early sweep or a task.
 const NOTABLE_BYTES: usize = 4 << 10;
 const DRAIN_POLL_PERIOD: Duration = Duration::from_millis(100);
@@ -168,19 +171,29 @@ pub(crate) struct GaugedSocket {
     stream: TcpStream,
     gauge: Arc<Gauge>,
     read_limit: u64,
+    has_short_queue: bool,
     /// True if its reader is a relay, which keeps nothing of earlier reads.
     is_relayed: bool,
 }
 
 impl GaugedSocket {
     pub(crate) fn new(stream: TcpStream, side: Side, ledger: &Arc<Ledger>) -> Self {
-        if let Err(error) = kernel::limit_unsent(stream.as_raw_fd()) {
-            tracing::debug!(%error, "cannot limit the queue of a connection");
-        }
         let state = Mutex::new(State { descriptor: Some(stream.as_raw_fd()), ..State::default() });
         let gauge = Arc::new(Gauge { ledger: ledger.clone(), id: ledger.next_id(), side, state });
         ledger.entries().gauges.insert(gauge.id, Arc::downgrade(&gauge));
-        Self { stream, gauge, read_limit: SMALL_READ_BYTES, is_relayed: false }
+        let read_limit = SMALL_READ_BYTES;
+        let mut socket =
+            Self { stream, gauge, read_limit, has_short_queue: false, is_relayed: false };
+        socket.set_queue(true);
+        socket
+    }
+
+    fn set_queue(&mut self, is_short: bool) {
+        if std::mem::replace(&mut self.has_short_queue, is_short) != is_short
+            && let Err(error) = kernel::limit_unsent(self.stream.as_raw_fd(), is_short)
+        {
+            tracing::debug!(%error, "cannot change the queue of a connection");
+        }
     }
 
     pub(crate) fn gauge(&self) -> &Arc<Gauge> {
@@ -214,13 +227,16 @@ impl GaugedSocket {
         }
     }
 
-    fn note_write(&self, outcome: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+    fn note_write(&mut self, outcome: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         let mut state = self.gauge.state();
         state.is_blocked = outcome.is_pending();
         if let Poll::Ready(Ok(bytes)) = &outcome {
             state.written += *bytes as u64;
             state.answered = state.received;
         }
+        let is_short = state.written < SHORT_QUEUE_UNTIL || self.gauge.ledger.is_tight();
+        drop(state);
+        self.set_queue(is_short);
         outcome
     }
 
