@@ -88,14 +88,24 @@ impl AsyncRead for Pipe {
         loop {
             let mut guard = ready!(self.fd.poll_read_ready(context))?;
             let is_closed = guard.ready().is_read_closed();
-            match guard.try_io(|fd| Ok(rustix::io::read(fd, buffer.initialize_unfilled())?)) {
-                Ok(read) => return Poll::Ready(read.map(|read| buffer.advance(read))),
+            match guard.try_io(|fd| read_into(fd, buffer)) {
+                Ok(read) => return Poll::Ready(read),
                 // A terminal that has hung up stays ready for good.
                 Err(_) if is_closed => return Poll::Ready(Ok(())),
                 Err(_) => {}
             }
         }
     }
+}
+
+/// Does not clear the buffer first, which would cost as much as the read.
+fn read_into(fd: impl std::os::fd::AsFd, buffer: &mut ReadBuf<'_>) -> io::Result<()> {
+    // SAFETY: the kernel writes only initialized bytes.
+    let length = rustix::io::read(fd, unsafe { buffer.unfilled_mut() })?.0.len();
+    // SAFETY: it has just written these.
+    unsafe { buffer.assume_init(length) };
+    buffer.advance(length);
+    Ok(())
 }
 
 impl AsyncWrite for Pipe {
