@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::json;
-use tests::{Cluster, Process, Up, coracle, eventually, require_tool, run, until};
+use tests::{Cluster, Process, Shell, Up, coracle, eventually, require_tool, run, until};
 
 /// Waits until `dig +short` prints `expected`.
 fn resolves(arguments: &str, expected: &str) {
@@ -59,6 +59,28 @@ fn names_follow_services_and_the_config_map() {
 
     system(&cluster, "set selector service kube-dns k8s-app=kube-dns");
     eventually("the hand-over", || system(&cluster, "get endpointslice kube-dns").is_empty());
+}
+
+#[test]
+fn with_k3ss_settings_names_follow_the_nodes() {
+    let shell = Shell::new().with_data_dir("data");
+    let kubectl = "kubectl --kubeconfig data/admin.kubeconfig";
+    shell
+        .ok("coracle server --k3s-defaults --disable traefik,servicelb --node-name one >log 2>&1 &
+        until grep -qs '^ready' log; do kill -0 $!; sleep 0.1; done");
+    let addresses = json!([{"type": "InternalIP", "address": "192.0.2.77"}]);
+    let node = json!({
+        "apiVersion": "v1", "kind": "Node", "metadata": {"name": "far"}, "status": {"addresses": addresses},
+    });
+    shell.ok(&format!("{kubectl} create -f - <<<'{node}'"));
+    resolves("@10.42.0.1 far", "192.0.2.77");
+    shell.ok(&format!("{kubectl} delete node far"));
+    eventually("the name goes with its Node", || {
+        let get = "-n kube-system get configmap coredns -o jsonpath={.data.NodeHosts}";
+        let hosts = shell.ok(&format!("{kubectl} {get}"));
+        hosts.contains(" one ") && !hosts.contains(" far ")
+    });
+    shell.ok("coracle down");
 }
 
 #[test]

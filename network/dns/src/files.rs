@@ -16,6 +16,8 @@ pub const HOSTS: &str = "/etc/hosts";
 const MOUNT: &str = "/etc/coredns/";
 /// The folder below it in which k3s and AKS mount the ConfigMap `coredns-custom`.
 pub const CUSTOM: &str = "custom/";
+/// The key in which k3s keeps the names of its nodes, and which its Corefile reads.
+pub const NODE_HOSTS: &str = "NodeHosts";
 
 #[derive(Clone, Debug)]
 pub enum Files {

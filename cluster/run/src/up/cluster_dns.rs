@@ -7,6 +7,7 @@ use dns::addon::{DOMAIN, Placement, Publication, Replicas};
 use kubelet_lite::ClusterDns;
 use run_data_plane::Dns;
 use settings::cluster::Settings;
+use settings::k3s_host::K3sServer;
 use tokio::time::timeout;
 
 use super::control_plane::ControlPlane;
@@ -48,6 +49,7 @@ pub async fn plan(
         service_address,
         domain: for_pods.domain.clone(),
         is_host_local: network::node_netns::is_separate(),
+        has_node_hosts: options.record.values.part::<K3sServer>().is_ok_and(|k3s| k3s.is_used()),
     };
     // The cluster's readiness does not wait for the Service.
     let publication = Some((publication, cluster.ready.clone()));

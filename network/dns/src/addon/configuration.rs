@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::objects::{COREFILE, CUSTOM_NAME, KEY};
-use crate::files::CUSTOM;
-
-/// The key in which k3s keeps the names of its nodes, and which its Corefile reads.
-const NODE_HOSTS: &str = "NodeHosts";
+use crate::files::{CUSTOM, NODE_HOSTS};
 
 #[derive(Default, PartialEq)]
 pub struct Configuration {

@@ -4,6 +4,7 @@
 
 mod clients;
 mod configuration;
+mod node_hosts;
 mod objects;
 mod publish;
 mod serve;

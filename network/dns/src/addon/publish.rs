@@ -8,17 +8,19 @@ use base::task::BoxFuture;
 use client::Cache;
 use client::backoff::{Backoff, Bounds};
 use client::light::ConfigMap;
+use futures::future::OptionFuture;
 use kube::{Api, Client, Resource};
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::State;
 use super::objects::{self, CONFIG_MAP_NAME, Endpoints, NAMESPACE, SERVICE_NAME};
 use super::watch::{named, subscribe};
+use super::{State, node_hosts};
 use crate::plugin::kubernetes::object::{Service, Slice};
 
-const RETRY: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::from_secs(60) };
+pub(super) const RETRY: Bounds =
+    Bounds { base: Duration::from_millis(200), max: Duration::from_secs(60) };
 
 /// Node and address of each server behind the Service. The first writes the EndpointSlice.
 pub type Replicas = watch::Receiver<Vec<(String, Ipv4Addr)>>;
@@ -32,7 +34,16 @@ pub struct Publication {
     pub domain: String,
     /// True if other hosts cannot reach the server, as without root.
     pub is_host_local: bool,
+    /// True if the nodes' names resolve, as in k3s.
+    pub has_node_hosts: bool,
     pub replicas: Replicas,
+}
+
+impl Publication {
+    /// True on the server that writes what all servers would write alike.
+    pub(super) fn is_first(&self) -> bool {
+        self.replicas.borrow().first().is_some_and(|(node, _)| *node == self.node_name)
+    }
 }
 
 struct Publisher {
@@ -50,7 +61,10 @@ pub fn publish(
     server: watch::Receiver<Option<State>>,
     is_published: &watch::Sender<bool>,
 ) -> BoxFuture<'_, ()> {
-    Box::pin(keep_published(config, server, is_published))
+    let names = config.has_node_hosts.then(|| node_hosts::maintain(config.clone()));
+    Box::pin(async move {
+        tokio::join!(keep_published(config, server, is_published), OptionFuture::from(names));
+    })
 }
 
 async fn keep_published(
@@ -123,17 +137,10 @@ impl Publisher {
         objects::is_handed_over(self.services.find(NAMESPACE, SERVICE_NAME).as_deref())
     }
 
-    fn is_first(&self) -> bool {
-        self.config
-            .replicas
-            .borrow()
-            .first()
-            .is_some_and(|(node, _)| *node == self.config.node_name)
-    }
-
     /// After a handover, the controller replaces them.
     async fn ensure_endpoints(&self, server: Option<State>) -> kube::Result<()> {
-        let Some(server) = server.filter(|_| self.is_first() && !self.is_handed_over()) else {
+        let Some(server) = server.filter(|_| self.config.is_first() && !self.is_handed_over())
+        else {
             return Ok(());
         };
         let wanted = objects::endpoints(&self.config, Some(server.port), server.metrics_port);
@@ -145,7 +152,7 @@ impl Publisher {
     }
 
     async fn ensure_slice(&self, server: Option<State>) -> kube::Result<()> {
-        let Some(server) = server.filter(|_| self.is_first()) else { return Ok(()) };
+        let Some(server) = server.filter(|_| self.config.is_first()) else { return Ok(()) };
         let is_handed_over = self.is_handed_over();
         let slice = objects::slice(&self.config, Some(server.port), server.metrics_port);
         let wanted: Slice =

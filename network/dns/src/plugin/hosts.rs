@@ -8,13 +8,13 @@ use network::isolation::MACHINE_NAMES;
 
 use super::{Next, Plugin, Query, Serving, Setup};
 use crate::corefile::{Directive, Fault, Zones};
-use crate::files::{Followed, HOSTS};
+use crate::files::{Files, Followed, HOSTS, NODE_HOSTS};
 use crate::wire::{Data, Message, Name, Rcode, Record, Type};
 
 const FORMS: &str =
     "ADDRESS NAME…, ttl SECONDS, no_reverse, reload DURATION or fallthrough [ZONES…]";
 const RELOAD: Duration = Duration::from_secs(5);
-const MACHINE_TTL: u32 = 30;
+const BUILT_IN_TTL: u32 = 30;
 
 struct Hosts {
     zones: Zones,
@@ -66,7 +66,21 @@ pub(super) fn add_machine(setup: &mut Setup<'_>) -> Result<(), String> {
     let parse = move |text: &str| Ok(Table::of_machine(text, &names, machine.into()));
     let table = Followed::open(setup.files, HOSTS, RELOAD, Box::new(parse))?;
     let fallthrough = Zones::all();
-    setup.add(Hosts { zones, fallthrough, ttl: MACHINE_TTL, has_reverse: false, table });
+    setup.add(Hosts { zones, fallthrough, ttl: BUILT_IN_TTL, has_reverse: false, table });
+    Ok(())
+}
+
+/// Answers the names in the ConfigMap's key [`NODE_HOSTS`]. The default Corefile cannot read it with `hosts`, because
+/// a block has that plug-in only once, and users bring their own in `coredns-custom`.
+pub(super) fn add_nodes(setup: &mut Setup<'_>) -> Result<(), String> {
+    if !matches!(setup.files, Files::ConfigMap { keys, .. } if keys.contains_key(NODE_HOSTS)) {
+        return Ok(());
+    }
+    let parse = |text: &str| Ok(Table::parse(text, &Zones::all()));
+    let table = Followed::open(setup.files, NODE_HOSTS, Duration::ZERO, Box::new(parse))?;
+    let zones = Zones::all();
+    let fallthrough = Zones::all();
+    setup.add(Hosts { zones, fallthrough, ttl: BUILT_IN_TTL, has_reverse: true, table });
     Ok(())
 }
 

@@ -265,6 +265,25 @@ async fn the_machine_has_its_names_unless_the_corefile_gives_them_away() {
 }
 
 #[tokio::test]
+async fn nodes_have_their_names_beside_the_corefiles_own_hosts() {
+    let upstream = TestServer::new(&answering(2));
+    let mut server = TestServer::new("errors");
+    let nodes = "192.0.2.10 one # node\n192.0.2.11 two # node\n";
+    server.files.insert("NodeHosts".to_owned(), nodes.to_owned());
+    let hosts = "hosts {\n192.0.2.7 two\nfallthrough\n}";
+    server.configure(&format!("{hosts}\nforward . {}", upstream.address()));
+    for (question, expected) in [
+        ("one A", "192.0.2.10"),
+        ("one AAAA", "NOERROR"),
+        ("two A", "192.0.2.7"),
+        ("a.one A", "192.0.2.2"),
+    ] {
+        let answer = server.ask(question).await;
+        assert!(answer.ends_with(expected), "{question}: {answer}");
+    }
+}
+
+#[tokio::test]
 async fn names_below_localhost_lead_to_the_ingress() {
     let upstream = TestServer::new(&answering(2));
     let server = TestServer::new(&format!("forward . {}", upstream.address()));

@@ -59,6 +59,7 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
         if let Err(reason) = crate::plugin::hosts::add_machine(setup) {
             tracing::warn!("the names of the machine are forwarded: {reason}");
         }
+        crate::plugin::hosts::add_nodes(setup).map_err(|reason| directive.fault(reason))?;
     }
     setup.add(Forward {
         zones,
