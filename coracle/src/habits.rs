@@ -53,6 +53,13 @@ const FLAGS: [(&str, &str); 7] = [
     ("--addons", "up -d --ingress"),
 ];
 
+/// The answer under the name `k3d`. Some of its lines are also ours, but would make another kind of cluster.
+pub const NOT_K3D: &str = "\
+this is Coracle, not k3d; in place of k3d's commands, run:
+  cluster create NAME --agents 2   coracle up -d --cluster NAME --isolated --nodes 3 --ingress
+  image import IMAGE -c NAME       coracle image import IMAGE --cluster NAME
+  cluster delete NAME              coracle rm --cluster NAME";
+
 /// The tip for a line that clap has refused. `words` are those after `coracle`.
 pub fn tip(error: &clap::Error, words: &[OsString]) -> Option<Usage> {
     if !error.use_stderr() {
@@ -200,6 +207,14 @@ mod tests {
             ("rm --help", None),
         ] {
             assert_eq!(advice(line).as_deref(), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn k3ds_commands_have_translations() {
+        for row in NOT_K3D.replace("NAME", "dev").lines().skip(1) {
+            let line = &row[row.find("coracle ").expect(row)..];
+            assert!(Cli::read(&words(line)).is_ok(), "{line}");
         }
     }
 

@@ -28,6 +28,9 @@ pub fn run(mut arguments: Vec<OsString>) -> ExitCode {
     if let Some(code) = node::run_by_name(&name, &arguments) {
         return code;
     }
+    if name == "k3d" {
+        return exit::of_result(Err(exit::Usage(habits::NOT_K3D.to_owned()).into()));
+    }
     if name == "etcd" {
         return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }

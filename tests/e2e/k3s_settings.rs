@@ -1,8 +1,9 @@
 //! The settings that installers of k3s give a server.
 
 use std::os::unix::net::UnixDatagram;
+use std::process::Command;
 
-use tests::{Shell, eventually};
+use tests::{Process, Shell, eventually};
 
 const FLAGS: &str = "--runtime hollow --node-name one --advertise-address 127.0.0.1 --node-ip 127.0.0.1 \
     --disable-cloud-controller --kubelet-arg cloud-provider=external --kubelet-arg provider-id=cloud://1 \
@@ -59,6 +60,11 @@ fn the_name_k3s_brings_its_commands_and_hides_nothing() {
     let server = "server -d own -o k3s.yaml --runtime hollow --node-ip 127.0.0.1";
     assert_eq!(shell.ok(&format!("{k3s} {server} {AWAIT_READY}; cat /proc/$!/comm")), "coracle");
     shell.ok("cmp k3s.yaml .kube/config");
+    let names = "{.clusters[*].name} {.users[*].name} {.contexts[*].name} {.current-context}";
+    assert_eq!(
+        shell.ok(&format!("kubectl --kubeconfig k3s.yaml config view -o 'jsonpath={names}'")),
+        "default default default default"
+    );
     shell.ok("mkdir -p own/server/manifests; echo '# edited' >own/server/manifests/ccm.yaml");
     for (line, expected) in [
         ("--version", "not k3s"),
@@ -70,6 +76,7 @@ fn the_name_k3s_brings_its_commands_and_hides_nothing() {
         assert!(shell.ok(&format!("{k3s} {line}")).contains(expected), "{line}");
     }
     shell.refuses(&format!("{k3s} token list -d other"), "no cluster");
+    shell.refuses("ln -s k3s k3d; ./k3d cluster create dev", "this is Coracle, not k3d");
 
     let kubectl = "kubectl --kubeconfig k3s.yaml --context default";
     let down = "coracle down --data-dir own/coracle";
@@ -93,6 +100,32 @@ fn the_name_k3s_brings_its_commands_and_hides_nothing() {
     ));
     shell.refuses(&format!("{kubectl} get namespace later"), "not found");
     shell.ok(down);
+}
+
+#[test]
+fn the_install_script_fetches_one_kubectl_for_all_users() {
+    let shell = Shell::new();
+    let script = include_str!("../../tools/packaging/install.sh");
+    let fetch = script.replace(r#"{ main "$@"; }"#, "target=coracle; fetch_kubectl");
+    std::fs::write(shell.home().join("fetch"), fetch).expect("written");
+    shell.ok("mount -t tmpfs -o mode=755 cache /var/cache
+        version=$(coracle version | grep -o 'v1[.][0-9]*[.]0' | head -n 1)
+        mkdir few; ln -s $(command -v coracle id chmod sh) few
+        for architecture in amd64 arm64; do
+            place=mirror/$version/bin/linux/$architecture; mkdir -p $place
+            printf '#!/bin/sh\\necho official\\n' >$place/kubectl
+            sha256sum $place/kubectl >$place/kubectl.sha256
+        done");
+    let mut server = Command::new("python3");
+    server.args(["-m", "http.server", "--bind", "127.0.0.1", "8000"]);
+    server.current_dir(shell.home().join("mirror"));
+    let server = Process::start(server);
+    eventually("the mirror", || shell.run("curl -sf --noproxy '*' 127.0.0.1:8000").succeeded());
+    let host = "PATH=$PWD/few CORACLE_KUBECTL_MIRROR=http://127.0.0.1:8000";
+    shell.ok(&format!("{host} sh fetch"));
+    drop(server);
+    assert_eq!(shell.ok(&format!("{host} coracle kubectl config")), "official");
+    assert_eq!(shell.ok("find /var/cache/coracle ! -perm 755"), "");
 }
 
 #[test]

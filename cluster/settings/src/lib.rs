@@ -30,6 +30,7 @@ pub mod flags;
 pub mod host_words;
 #[cfg(feature = "node")]
 pub mod k3s_host;
+mod k3s_kubeconfig;
 pub mod kinds;
 pub mod kubelet;
 pub mod kubernetes_version;

@@ -11,6 +11,7 @@ use local::files::{self, cannot};
 use objects::schedule::Schedule;
 
 use crate::declaration::Declared;
+use crate::k3s_kubeconfig;
 use crate::kinds::{Directory, Output, Secret};
 
 #[derive(Clone, Debug, Default, Declared)]
@@ -48,9 +49,9 @@ impl KubeconfigOutput {
         let copy = copy.filter(|_| foreign.is_none());
         if let Some(copy) = copy {
             let (text, parent) = (base::textfile::read(admin)?, files::parent(copy));
-            let text =
-                with_k3s_context(&text).filter(|_| copy.ends_with("k3s.yaml")).unwrap_or(text);
             let former = std::fs::read_to_string(copy).ok();
+            let renamed = k3s_kubeconfig::text(&text, former.as_deref());
+            let text = renamed.filter(|_| copy.ends_with("k3s.yaml")).unwrap_or(text);
             if let Err(error) = refresh_default(former.as_deref(), &text) {
                 tracing::warn!("kubectl's own kubeconfig is out of date: {error:#}");
             }
@@ -74,26 +75,12 @@ impl KubeconfigOutput {
     }
 }
 
-/// True for the file that a k3s beside this server has written, whose cluster is `default`. An import takes it over.
+/// True for the file that a k3s beside this server has written. An import takes it over.
 fn is_of_real_k3s(copy: &Path, admin: &Path) -> bool {
-    let names_default = |path: &Path| {
-        base::textfile::read(path).is_ok_and(|text| text.contains("\n    cluster: default\n"))
-    };
+    let read = |path: &Path| base::textfile::read(path).unwrap_or_default();
     copy.ends_with("k3s.yaml")
-        && names_default(copy)
-        && !names_default(admin)
+        && k3s_kubeconfig::is_foreign(&read(copy), &read(admin))
         && !Entry::Imported.at(files::parent(admin)).exists()
-}
-
-/// Adds the context `default`, which k3s's guides select. It is one line, which the install script knows.
-fn with_k3s_context(admin: &str) -> Option<String> {
-    let (head, rest) = admin.split_once("\ncurrent-context:")?;
-    let field = |start: &str| head.lines().find_map(|line| line.strip_prefix(start));
-    let cluster = field("    cluster: ")?;
-    let user = field("    user: ")?;
-    let context = format!("- {{name: default, context: {{cluster: {cluster}, user: {user}}}}}");
-    let is_taken = head.lines().any(|line| line.replace('"', "").ends_with(" name: default"));
-    (!is_taken).then(|| format!("{head}\n{context}\ncurrent-context:{rest}"))
 }
 
 /// The content with which the install script asks for a copy in `~/.kube/config`.

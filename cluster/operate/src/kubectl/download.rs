@@ -1,4 +1,4 @@
-//! The official kubectl, fetched once into the user's cache.
+//! The official kubectl, fetched once into the user's cache unless the host's has it.
 //!
 //! Its digest comes from the same server, as for minikube, so that server has to be reached over HTTPS.
 
@@ -17,6 +17,8 @@ use local::{files, output};
 
 const OFFICIAL: &str = "https://dl.k8s.io/release";
 const MIRROR_VARIABLE: &str = "CORACLE_KUBECTL_MIRROR";
+/// The cache of root without a home, which the install script fills for all users.
+const HOST_CACHE: &str = "/var/cache/coracle";
 /// kubectl has about 60 MB.
 const MAX_PROGRAM_BYTES: usize = 256 << 20;
 const MAX_DIGEST_BYTES: usize = 1024;
@@ -28,6 +30,10 @@ const PACKAGES: &str = "install the package kubectl (Debian 13, Arch, Alpine), k
 /// The path of the program, which is fetched unless it is there.
 pub fn cached() -> anyhow::Result<PathBuf> {
     let version = apiserver::GIT_VERSION.split('+').next().unwrap_or_default();
+    let shared = Path::new(HOST_CACHE).join("kubectl").join(version).join("kubectl");
+    if rustix::fs::access(&shared, rustix::fs::Access::EXEC_OK).is_ok() {
+        return Ok(shared);
+    }
     let directory = cache()?.join("kubectl").join(version);
     let program = directory.join("kubectl");
     if program.is_file() {
@@ -57,7 +63,7 @@ fn cache() -> anyhow::Result<PathBuf> {
     };
     match files::user_caches().filter(|path| !user.is_root() || is_own(path)) {
         Some(caches) => Ok(caches.join("coracle")),
-        None if user.is_root() => Ok("/var/cache/coracle".into()),
+        None if user.is_root() => Ok(HOST_CACHE.into()),
         None => anyhow::bail!("there is no kubectl, and no $HOME to fetch one into; {PACKAGES}"),
     }
 }
