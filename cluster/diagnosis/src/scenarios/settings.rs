@@ -29,7 +29,9 @@ fn a_crash_names_the_setting_behind_it() {
     let write = "/run.sh: '/etc/app/x': Read-only file system";
     let denied = "chown: /data: Permission denied";
     let token = "/var/run/secrets/kubernetes.io/serviceaccount";
+    let longhorn = r#"level=fatal msg="Error deploying driver: failed to get arg root-dir.""#;
     for (mut container, log, words, expected) in [
+        (json!({}), longhorn, "csi.kubeletRootDir=/var/lib/kubelet", true),
         (locked(), write, "readOnlyRootFilesystem", true),
         (locked(), "bad flag", "readOnlyRootFilesystem", false),
         (mount("/etc/app", ""), write, "/etc/app is a secret volume", true),

@@ -24,6 +24,7 @@ impl Case<'_> {
                 .or_else(|| self.absent_token(container, line))
                 .or_else(|| self.absent_key(container, line))
                 .or_else(|| self.dropped_capability(container, line))
+                .or_else(|| undetected_kubelet(line))
         });
         found.or_else(|| self.trailing_newline(container))
     }
@@ -113,6 +114,15 @@ impl Case<'_> {
         });
         found.filter(|_| last_words(self.log).iter().all(|address| address.port.is_none()))
     }
+}
+
+/// Longhorn reads the kubelet's directory from the command line of a process called `kubelet` or `k3s`.
+fn undetected_kubelet(line: &str) -> Option<String> {
+    says(line, "failed to get arg root-dir").then(|| {
+        "Longhorn needs csi.kubeletRootDir=/var/lib/kubelet in its chart, or that path in this container's variable \
+         KUBELET_ROOT_DIR"
+            .to_owned()
+    })
 }
 
 fn says(line: &str, words: &str) -> bool {
