@@ -1,4 +1,4 @@
-//! The compression of a pack into a raw DEFLATE stream.
+//! The compression of a pack into a raw DEFLATE stream, and its expansion.
 //!
 //! Most of a compressor's time goes into the search for repeated text. Helm's releases and encrypted values have
 //! none, so Huffman codes alone make a pack of them just as small.
@@ -8,7 +8,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
 use memchr::memmem;
-use zlib_rs::{DeflateConfig, ReturnCode, Strategy};
+use zlib_rs::{DeflateConfig, Inflate, InflateFlush, ReturnCode, Status, Strategy};
 
 /// DEFLATE refers back at most this far.
 const WINDOW_BYTES: usize = 1 << WINDOW_BITS;
@@ -29,6 +29,24 @@ pub(super) fn deflate(plain: &[u8]) -> Vec<u8> {
         return deflated;
     }
     with_search(plain)
+}
+
+/// `None` if the stream is malformed or incomplete, or has more than `max_bytes`.
+pub(super) fn inflate(deflated: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
+    let mut stream = Inflate::new(false, WINDOW_BITS as u8);
+    let mut plain = Vec::new();
+    // If the stream has left room and not ended, it has run out of input.
+    while stream.total_out() == plain.len() as u64 && plain.len() < max_bytes {
+        let written = plain.len();
+        plain.resize((2 * written).max(WINDOW_BYTES).min(max_bytes), 0);
+        let rest = &deflated[stream.total_in() as usize..];
+        let status = stream.decompress(rest, &mut plain[written..], InflateFlush::NoFlush).ok()?;
+        if matches!(status, Status::StreamEnd) {
+            plain.truncate(stream.total_out() as usize);
+            return Some(plain);
+        }
+    }
+    None
 }
 
 fn search_pays(plain: &[u8]) -> bool {
@@ -98,5 +116,17 @@ mod tests {
             DeflateDecoder::new(&deflated[..]).read_to_end(&mut read).unwrap();
             assert!(read == plain, "{name}");
         }
+    }
+
+    #[test]
+    fn only_a_whole_stream_within_the_limit_is_expanded() {
+        for length in [0, 100, WINDOW_BYTES, 2 * WINDOW_BYTES, 5 * WINDOW_BYTES + 1] {
+            let plain: Vec<u8> = (0..length).map(|at| (at * at % 251) as u8).collect();
+            let deflated = deflate(&plain);
+            assert!(inflate(&deflated, length + 1).as_ref() == Some(&plain), "{length}");
+            assert!(inflate(&deflated, length / 2).is_none(), "{length}");
+            assert!(inflate(&deflated[..deflated.len() / 2], usize::MAX).is_none(), "{length}");
+        }
+        assert!(inflate(b"\x07 no block has this type", usize::MAX).is_none());
     }
 }

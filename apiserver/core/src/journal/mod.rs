@@ -31,6 +31,7 @@ mod record;
 mod rewrite;
 mod settings;
 mod shortage;
+mod sifted;
 mod term;
 mod thinning;
 mod write;

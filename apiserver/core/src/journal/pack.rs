@@ -1,17 +1,14 @@
 //! The encoding of records, alone and in packs.
 
-use std::io::Read;
-
 use bytes::Bytes;
-use flate2::read::DeflateDecoder;
 use prost::Message;
 use store_contract::{Damaged, Error, KeyValue};
 
-use super::deflate::deflate;
+use super::deflate::{deflate, inflate};
 use super::record::Record;
 
 /// Far above what the keeper writes.
-const MAX_UNPACKED_BYTES: u64 = 16 << 20;
+const MAX_UNPACKED_BYTES: usize = 16 << 20;
 
 #[derive(Message)]
 struct Pack {
@@ -34,9 +31,8 @@ pub(super) fn compress(records: Vec<Record>) -> Bytes {
 }
 
 pub(super) fn expand(kv: &KeyValue) -> Result<Vec<Record>, Error> {
-    let (value, mut plain) = (kv.value.read()?, Vec::new());
-    let read = DeflateDecoder::new(&value[..]).take(MAX_UNPACKED_BYTES).read_to_end(&mut plain);
-    let pack = read.ok().and_then(|_| Pack::decode(Bytes::from(plain)).ok());
+    let plain = inflate(&kv.value.read()?, MAX_UNPACKED_BYTES);
+    let pack = plain.and_then(|plain| Pack::decode(Bytes::from(plain)).ok());
     Ok(pack.ok_or(Damaged::Lost)?.records)
 }
 

@@ -14,7 +14,7 @@ use super::journal_test::{journal, store};
 use super::keeper::delete;
 use super::keys::Folder;
 use super::write::put;
-use super::{Action, Form, Journal, Record, Term};
+use super::{Action, Form, Journal, Record, Search, Term};
 
 const ROOM: u64 = 512 << 10;
 
@@ -204,4 +204,29 @@ async fn the_chains_of_many_objects_share_their_reads_of_packs() {
     }
     let reads = view.pack_reads.load(std::sync::atomic::Ordering::Relaxed);
     assert!((1..4 * OBJECTS).contains(&reads), "{reads}");
+}
+
+#[tokio::test]
+async fn a_second_search_for_an_object_reads_no_pack() {
+    let mut model = Model::new(2).await;
+    for round in 0..600 {
+        model.change(&format!("busy/o{}", round % 40), Some("text")).await;
+    }
+    model.journal.pack_all().await.unwrap();
+    let view = model.journal.view().await.unwrap();
+    let reads = || view.pack_reads.load(std::sync::atomic::Ordering::Relaxed);
+    for (names, after, expected_reads) in
+        [(vec!["o1", "o2"], 300, 1), (vec!["o1"], 0, 1), (vec!["o2", "o3"], 0, 2)]
+    {
+        let after = model.records[after].revision;
+        let terms = names.iter().map(|name| Term::object("busy", name));
+        let mut cursor = view.search(Search::of(terms).after(after));
+        for record in model.records.iter().rev() {
+            if record.revision > after && names.contains(&&*record.name) {
+                assert_eq!(cursor.next().await.unwrap().unwrap().revision, record.revision);
+            }
+        }
+        assert!(cursor.next().await.unwrap().is_none());
+        assert_eq!(reads(), expected_reads, "{names:?}");
+    }
 }

@@ -1,7 +1,7 @@
 //! Searches in the journal as it was at one revision, from the newest record backwards.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::order::Order;
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use super::memory::Reservation;
 use super::pack;
 use super::reach::{Losses, Reach};
 use super::record::Record;
+use super::sifted::Sifted;
 use super::term::{Term, has_any};
 use super::write::Journal;
 
@@ -34,6 +35,7 @@ pub struct View<'j> {
     /// With their terms, the oldest first.
     packs: Vec<(PackName, Bytes)>,
     expanded: Mutex<VecDeque<(i64, Arc<Vec<Record>>)>>,
+    sifted: Mutex<Sifted>,
 }
 
 #[derive(Clone, Debug)]
@@ -125,6 +127,7 @@ impl Journal {
             fresh,
             packs,
             expanded,
+            sifted: Mutex::default(),
         })
     }
 
@@ -181,7 +184,11 @@ impl View<'_> {
         for (name, terms) in &self.packs {
             search.before = next.as_ref().map_or(i64::MAX, |next| next.revision);
             if search.may_find(*name, terms) {
-                let records = self.expand(*name).await?;
+                let sifted = self.sifted().get(name.last, &[term]);
+                let records = match sifted {
+                    Some(records) => records,
+                    None => self.expand(*name).await?,
+                };
                 next = next_among(&records, search.before).or(next);
             }
         }
@@ -190,6 +197,20 @@ impl View<'_> {
 
     pub(super) async fn get(&self, key: Bytes) -> Result<Option<KeyValue>, Error> {
         Ok(self.journal.read(KeyRange::single(key), self.revision).await?.kvs.pop())
+    }
+
+    fn sifted(&self) -> MutexGuard<'_, Sifted> {
+        self.sifted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records of a pack, among which are all that the search finds.
+    async fn candidates(&self, name: PackName, search: &Search) -> Result<Arc<Vec<Record>>, Error> {
+        let Some(terms) = &search.terms else { return self.expand(name).await };
+        if let Some(records) = self.sifted().get(name.last, terms) {
+            return Ok(records);
+        }
+        let records = self.expand(name).await?;
+        Ok(self.sifted().add(name.last, terms, &records).unwrap_or(records))
     }
 
     async fn expand(&self, name: PackName) -> Result<Arc<Vec<Record>>, Error> {
@@ -217,7 +238,7 @@ impl Cursor<'_> {
         {
             self.packs = rest;
             if self.search.may_find(*name, terms) {
-                let records = self.view.expand(*name).await?;
+                let records = self.view.candidates(*name, &self.search).await?;
                 self.take_from(&records);
             }
         }
