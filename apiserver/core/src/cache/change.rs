@@ -158,11 +158,16 @@ pub fn frame(media_type: MediaType, event_type: ChangeType, value: &Bytes, revis
         object_into(&mut object, &spliced);
         return event(media_type, event_type.as_str(), &object);
     }
-    let mut out = Vec::with_capacity(spliced.len() + 40);
+    let mut out = Vec::new();
+    json_frame_into(&mut out, event_type, &spliced);
+    out.into()
+}
+
+pub fn json_frame_into(out: &mut Vec<u8>, event_type: ChangeType, object: &Spliced) {
+    out.reserve(object.len() + 40);
     out.extend_from_slice(b"{\"type\":\"");
     out.extend_from_slice(event_type.as_str().as_bytes());
     out.extend_from_slice(b"\",\"object\":");
-    object_into(&mut out, &spliced);
+    object_into(out, object);
     out.extend_from_slice(b"}\n");
-    out.into()
 }

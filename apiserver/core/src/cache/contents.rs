@@ -1,5 +1,6 @@
 //! The objects of one resource, by key, by node, and by what its lists select.
 
+use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -15,6 +16,29 @@ use super::{Attribute, Entry, Interest, Snapshot};
 /// Objects by their key after the prefix. A persistent map: a clone is a snapshot and costs one
 /// reference.
 pub type Objects = OrdMap<Bytes, Arc<Entry>>;
+
+/// The sorted keys whose entries were added, removed or replaced between two snapshots.
+pub fn changed_keys<'o>(old: &'o Objects, new: &'o Objects) -> Vec<&'o Bytes> {
+    let mut old = old.iter().peekable();
+    let mut new = new.iter().peekable();
+    let mut keys = Vec::new();
+    loop {
+        let order = match (old.peek(), new.peek()) {
+            (None, None) => return keys,
+            (Some(_), None) => Ordering::Less,
+            (None, Some(_)) => Ordering::Greater,
+            (Some((_, before)), Some((_, after))) if Arc::ptr_eq(before, after) => {
+                old.next();
+                new.next();
+                continue;
+            }
+            (Some((before, _)), Some((after, _))) => before.cmp(after),
+        };
+        let before = old.next_if(|_| order.is_le());
+        let after = new.next_if(|_| order.is_ge());
+        keys.extend(before.or(after).map(|(key, _)| key));
+    }
+}
 
 /// Position of `spec.nodeName` among the row's selectable fields.
 pub(super) fn node_field(row: &Resource) -> Option<usize> {
@@ -122,5 +146,23 @@ impl Contents {
     /// Takes one step of filling. False if all indexes were complete.
     pub fn fill_indexes(&mut self) -> bool {
         self.indexes.fill(&self.all)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_keys_with_another_entry_have_changed() {
+        let object = |key: &'static str| {
+            (Bytes::from(key), Arc::new(Entry::lost(key.as_bytes(), Bytes::new().into(), 1)))
+        };
+        let old = Objects::from_iter(["a", "c", "d", "e", "g"].map(object));
+        let mut new = old.without(&b"a"[..]).without(&b"g"[..]);
+        new.extend(["b", "d", "f"].map(object));
+        assert_eq!(changed_keys(&old, &new), ["a", "b", "d", "f", "g"]);
+        assert_eq!(changed_keys(&new, &old), ["a", "b", "d", "f", "g"]);
+        assert!(changed_keys(&new, &new).is_empty());
     }
 }

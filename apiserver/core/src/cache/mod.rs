@@ -57,8 +57,8 @@ mod texts;
 mod watch_test;
 mod watchers;
 
-pub use change::{Change, ChangeType, FrameKind, frame};
-pub use contents::Objects;
+pub use change::{Change, ChangeType, FrameKind, frame, json_frame_into};
+pub use contents::{Objects, changed_keys};
 pub use damage::{DamagedObject, is_damage, read_value};
 pub use entry::{Entry, Remake};
 pub use index::{Index, Indexed};

@@ -68,7 +68,7 @@ impl ResourceCache {
 
     /// Prefix of the resource's keys: `/registry/pods/`.
     pub fn prefix_of(row: &Resource) -> Bytes {
-        Bytes::from(format!("{}/", row.storage_prefix))
+        [row.storage_prefix.as_bytes(), b"/"].concat().into()
     }
 
     pub fn prefix(&self) -> &Bytes {
@@ -307,6 +307,12 @@ impl ResourceCache {
             Some(entry) => Ok(entry),
             None => read_entry(&self.row, value, kv.mod_revision).map(Arc::new),
         }
+    }
+
+    /// True if this cache has read the entry, and the current schema has changed nothing in it.
+    pub fn has_as_stored(&self, entry: &Entry) -> bool {
+        // A converted value of a resident resource looks like a stored one.
+        entry.derived.store.is_some() && !entry.is_converted() && !is_resident(&self.row)
     }
 
     /// True if the cached objects are those of this row.

@@ -202,6 +202,7 @@ impl World {
             filter,
             renderer: Renderer::new(self.kind.clone(), (Form::Objects, MediaType::Json), options),
             marks_end: false,
+            joins_initial: false,
             bookmarks: false,
             deadline: Instant::now() + Duration::from_secs(random.random_range(1..=4_u64)),
             stopping: CancellationToken::new(),

@@ -59,6 +59,7 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>, projection: Option<Projection>
             Err(status) => beginning = Err(status),
         }
     }
+    let is_websocket = websocket::is_asked(&call.headers);
     let watch = WatchStream {
         cache: kind.cache.clone(),
         subscription,
@@ -67,6 +68,8 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>, projection: Option<Projection>
         renderer,
         filter,
         marks_end: start.marks_end,
+        // There each event is a message.
+        joins_initial: !is_websocket,
         bookmarks: call.query.flag("allowWatchBookmarks"),
         deadline: base::time::deadline(Instant::now(), duration),
         stopping: call.state.stopping.clone(),
@@ -74,7 +77,7 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>, projection: Option<Projection>
     };
     let events = events(watch, beginning);
     let is_protobuf = output.1 == MediaType::Protobuf;
-    if websocket::is_asked(&call.headers) {
+    if is_websocket {
         return websocket::answer_events(call, is_protobuf, events);
     }
     let body = Body::from_stream(batches(events).map(Ok::<_, Infallible>));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 
 /// Size at which a batch ends. With one more event, it is all that a client which does not read holds here.
-const BATCH_BYTES: usize = 64 << 10;
+pub(super) const BATCH_BYTES: usize = 64 << 10;
 
 /// Joins the events that are ready at the same time. None waits for another.
 pub fn batches(events: impl Stream<Item = Bytes> + Send) -> impl Stream<Item = Bytes> + Send {

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use objects::object::Spliced;
 use resources::Status;
 use serde_json::json;
 
-use crate::cache::{Change, ChangeType, DamagedObject, Entry, FrameKind, frame};
+use crate::cache::{Change, ChangeType, DamagedObject, Entry, FrameKind, frame, json_frame_into};
 use crate::negotiation::{Form, MediaType, event, not_encodable};
 use crate::registry::Kind;
 use crate::registry::conversion::{MessageError, Messages};
@@ -70,7 +71,9 @@ impl Renderer {
         }
         // After a webhook, watchers share the entries but not the changes.
         if self.kind.converter.is_some() && version == entry.mod_revision {
-            return self.kept(entry, seen_as);
+            let mut out = Vec::new();
+            self.kept_into(&mut out, entry, seen_as)?;
+            return Ok(out.into());
         }
         let kind = FrameKind {
             version: self.kind.version_id,
@@ -82,32 +85,32 @@ impl Renderer {
         change.frame(kind, || self.entry(entry, seen_as, version))
     }
 
-    /// An object that existed when the watch began.
-    pub fn initial(&mut self, entry: &Arc<Entry>) -> Result<Bytes, DamagedObject> {
-        self.kept(entry, ChangeType::Added)
-    }
-
-    /// An event at the entry's own revision, from the forms that it keeps for lists.
-    fn kept(&mut self, entry: &Entry, seen_as: ChangeType) -> Result<Bytes, DamagedObject> {
+    /// Appends an event at the entry's own revision, from the forms that it keeps for lists.
+    pub fn kept_into(
+        &mut self,
+        out: &mut Vec<u8>,
+        entry: &Entry,
+        seen_as: ChangeType,
+    ) -> Result<(), DamagedObject> {
         if let Some(messages) = &self.messages {
-            return match messages.event(&self.kind, entry, seen_as.as_str()) {
-                Ok(frame) => Ok(frame),
-                Err(MessageError::Damaged(damaged)) => Err(damaged),
+            match messages.event_into(out, &self.kind, entry, seen_as.as_str()) {
+                Ok(()) => {}
+                Err(MessageError::Damaged(damaged)) => return Err(damaged),
                 Err(MessageError::Encode(error)) => {
                     tracing::error!(%error, "an object of a watch cannot be encoded");
-                    Ok(self.error(&not_encodable(error)))
+                    out.extend_from_slice(&self.error(&not_encodable(error)));
                 }
-            };
+            }
+        } else if self.form == Form::Objects
+            && self.projection.is_none()
+            && self.media_type != MediaType::Protobuf
+        {
+            let object = Spliced::new(&self.kind.value(entry)?, entry.mod_revision);
+            json_frame_into(out, seen_as, &object);
+        } else {
+            out.extend_from_slice(&self.entry(entry, seen_as, entry.mod_revision)?);
         }
-        if self.form == Form::Objects && self.projection.is_none() {
-            return Ok(frame(
-                self.media_type,
-                seen_as,
-                &self.kind.value(entry)?,
-                entry.mod_revision,
-            ));
-        }
-        self.entry(entry, seen_as, entry.mod_revision)
+        Ok(())
     }
 
     /// An event whose object the entry does not keep: most states are replaced before anybody lists them.

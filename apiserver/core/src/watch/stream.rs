@@ -11,6 +11,7 @@ use resources::Status;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::batch::BATCH_BYTES;
 use super::render::Renderer;
 use super::tap::Tap;
 use crate::cache::{
@@ -51,6 +52,8 @@ pub struct WatchStream {
     pub renderer: Renderer,
     /// True if an annotated bookmark follows the initial objects.
     pub marks_end: bool,
+    /// True if an item of the stream may have several initial objects, which spares a copy of each.
+    pub joins_initial: bool,
     pub bookmarks: bool,
     pub deadline: Instant,
     /// Cancelled when the server stops.
@@ -143,8 +146,8 @@ impl Running {
                 self.finish_revision().await;
                 continue;
             }
-            if let Some(entry) = self.initial.next() {
-                self.send(|renderer| Ok(renderer.initial(&entry)?));
+            if self.initial.len() > 0 {
+                self.send_initial();
                 continue;
             }
             // Frees the list's buffer.
@@ -159,6 +162,36 @@ impl Running {
                 Some(revision) => self.send_bookmark(revision),
                 None => self.wait().await,
             }
+        }
+    }
+
+    /// Sends the next initial object, or a batch of them.
+    fn send_initial(&mut self) {
+        let limit = if self.watch.joins_initial { BATCH_BYTES } else { 0 };
+        let size = self.initial.as_slice().first().map_or(0, |entry| entry.size());
+        // With room for an event that crosses the limit, since growing would copy the batch.
+        let room = size.saturating_mul(self.initial.len()).min(limit + limit / 4);
+        let mut batch = Vec::with_capacity(room);
+        let mut outcome = Ok(());
+        for entry in self.initial.by_ref() {
+            let start = batch.len();
+            let renderer = &mut self.watch.renderer;
+            match caught(|| Some(renderer.kept_into(&mut batch, &entry, ChangeType::Added))) {
+                Some(Ok(())) => {}
+                failed => {
+                    batch.truncate(start);
+                    outcome = failed.unwrap_or(Ok(()));
+                }
+            }
+            if outcome.is_err() || batch.len() >= limit {
+                break;
+            }
+        }
+        if !batch.is_empty() {
+            self.ready.push_back(batch.into());
+        }
+        if let Err(damaged) = outcome {
+            self.fail(&damaged.into());
         }
     }
 

@@ -7,6 +7,9 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use rustix::buffer::spare_capacity;
+use rustix::io::pread;
+
 pub(super) const BLOCK_BYTES: usize = 64 << 10;
 
 /// The most that the file holds: as much as a store with the default quota.
@@ -150,8 +153,15 @@ impl Extent {
             let piece = (BLOCK_BYTES - within).min(end - position);
             let offset = self.offsets[position / BLOCK_BYTES] + within as u64;
             let start = out.len();
-            out.extend_from_slice(&ZEROS[..piece]);
-            self.scratch.file.read_exact_at(&mut out[start..], offset)?;
+            let file = &self.scratch.file;
+            // A read that fills the buffer, as of a whole segment, needs no zeros first.
+            let read = if out.capacity() - start == piece {
+                rustix::io::retry_on_intr(|| pread(file, spare_capacity(out), offset))?
+            } else {
+                0
+            };
+            out.extend_from_slice(&ZEROS[read..piece]);
+            file.read_exact_at(&mut out[start + read..], offset + read as u64)?;
             position += piece;
         }
         Ok(())

@@ -2,6 +2,8 @@
 //!
 //! With a conversion webhook, the entries here are those that the `Converter` has returned.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use objects::object::{IndexedMetadata, splice};
 use objects::protobuf::{EncodeError, Framing};
@@ -26,7 +28,26 @@ impl Kind {
     /// An entry's value in this version, for a caller that keeps or shares what it makes of it.
     pub fn convert_value(&self, entry: &Entry) -> Result<Bytes, DamagedObject> {
         let value = entry.value()?;
-        Ok(if self.converts_entries() { self.view_bytes(&value) } else { value })
+        if !self.converts_entries() {
+            return Ok(value);
+        }
+        let Some(renamed) = self.renamed(entry, &value) else { return Ok(self.view_bytes(&value)) };
+        debug_assert_eq!(renamed, self.view_bytes(&value));
+        Ok(renamed)
+    }
+
+    /// A custom object under this version's name, if that is all of its conversion: both versions have one schema,
+    /// and the cache has found nothing to prune or to default by it.
+    fn renamed(&self, entry: &Entry, value: &[u8]) -> Option<Bytes> {
+        let custom = self.row.custom.as_ref().filter(|_| self.cache.has_as_stored(entry))?;
+        let definition = &custom.definition;
+        let storage = definition.storage();
+        if !Arc::ptr_eq(definition.schema(storage), custom.schema()) {
+            return None;
+        }
+        let head = |version| format!("{{\"apiVersion\":\"{}\"", definition.api_version(version));
+        let rest = value.strip_prefix(head(storage).as_bytes())?;
+        Some([head(custom.version).as_bytes(), rest].concat().into())
     }
 
     /// An entry's value in this version, which is kept for later readers.
@@ -143,18 +164,18 @@ impl Messages {
         Ok(out.into())
     }
 
-    /// The frame of a watch event.
-    pub fn event(
+    /// Appends the frame of a watch event.
+    pub fn event_into(
         &self,
+        out: &mut Vec<u8>,
         kind: &Kind,
         entry: &Entry,
         event_type: &str,
-    ) -> Result<Bytes, MessageError> {
-        let mut out = Vec::new();
-        self.append(&mut out, kind, entry, &|out, length| {
+    ) -> Result<(), MessageError> {
+        self.append(out, kind, entry, &|out, length| {
             self.framing.begin_event(out, event_type, length)
         })?;
         out.extend_from_slice(Framing::END);
-        Ok(out.into())
+        Ok(())
     }
 }
