@@ -1,10 +1,10 @@
 //! APIServices: one for each version of a group that this server serves.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use apiserver_core::cache::{Interest, Objects};
+use apiserver_core::cache::{Entry, Interest, Objects, changed_keys};
 use apiserver_core::clock::time_text;
 use apiserver_core::kinds::api_service::{LOCAL, Verdict, conditions};
 use apiserver_core::registry::own_write::delete;
@@ -26,7 +26,9 @@ type Served = BTreeSet<(String, String)>;
 
 /// Creates those that are missing.
 pub async fn create(registry: &Registry) -> Result<(), BootstrapError> {
-    create_for(registry, served(registry)).await
+    let kind = registry.resource(GROUP, api_service::PLURAL);
+    let objects = kind.map(|kind| kind.cache.snapshot(0).objects).unwrap_or_default();
+    create_for(registry, compare(registry, &objects, &objects).missing).await
 }
 
 async fn create_for(registry: &Registry, versions: Served) -> Result<(), BootstrapError> {
@@ -56,27 +58,38 @@ pub async fn keep(registry: Arc<Registry>, stopping: CancellationToken) {
     }
 }
 
-fn served(registry: &Registry) -> Served {
+/// The served versions beside the APIServices, by their names alone.
+struct Comparison {
+    /// The versions that have no checked APIService.
+    missing: Served,
+    /// The APIServices that have changed since they were checked, or whose version is not served here.
+    unchecked: Vec<Arc<Entry>>,
+}
+
+fn compare(registry: &Registry, objects: &Objects, checked: &Objects) -> Comparison {
     let served = registry.served();
     // As upstream, their own group has none.
     let rows = served.kinds().map(|kind| &kind.row).filter(|row| row.group != GROUP);
-    rows.map(|row| (row.group.to_string(), row.version.to_string())).collect()
+    let mut versions: HashSet<(&str, &str)> =
+        rows.map(|row| (&*row.group, &*row.version)).collect();
+    let changed = changed_keys(checked, objects);
+    let mut unchecked = Vec::new();
+    for (key, entry) in objects {
+        let (version, group) = entry.name().split_once('.').unwrap_or_default();
+        if changed.binary_search(&key).is_ok() || !versions.remove(&(group, version)) {
+            unchecked.push(entry.clone());
+        }
+    }
+    let missing = versions.into_iter().map(|(group, version)| (group.into(), version.into()));
+    Comparison { missing: missing.collect(), unchecked }
 }
 
 /// Deletes those of versions that are gone, and creates those of new ones. `checked` has the APIServices of the
 /// last complete round, which are not parsed again while their version is served.
 async fn update(registry: &Registry, kind: &Kind, checked: &mut Objects) -> Result<(), String> {
-    let mut missing = served(registry);
     let objects = kind.cache.snapshot(0).objects;
-    let mut entries = Vec::new();
-    for (key, entry) in &objects {
-        let is_checked = checked.get(key).is_some_and(|known| Arc::ptr_eq(known, entry));
-        let (version, group) = entry.name().split_once('.').unwrap_or_default();
-        if !is_checked || !missing.remove(&(group.to_owned(), version.to_owned())) {
-            entries.push(entry.clone());
-        }
-    }
-    for entry in entries {
+    let Comparison { mut missing, unchecked } = compare(registry, &objects, checked);
+    for entry in unchecked {
         let Some(api) = entry.resident_object() else { continue };
         let version = (text(&api, "spec.group").to_owned(), text(&api, "spec.version").to_owned());
         let written = if !missing.remove(&version) && api_service::is_managed(&api) {

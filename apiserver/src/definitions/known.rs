@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use apiserver_core::cache::{Entry, Objects};
-use base::order::CollectOrdered;
+use apiserver_core::cache::{Entry, Objects, changed_keys};
 use objects::fields::{at, entry, items};
 use resources::custom_resource::definition::CLEANUP_FINALIZER;
 use resources::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
@@ -19,6 +18,8 @@ pub type CustomRows = BTreeMap<String, Vec<Arc<Resource>>>;
 pub struct Known {
     /// By name, `widgets.example.com`.
     definitions: BTreeMap<String, Seen>,
+    /// The stored definitions at the last update.
+    objects: Objects,
 }
 
 struct Seen {
@@ -34,6 +35,8 @@ struct Seen {
     served_as: Option<(Names, bool)>,
     /// The outline's status is not stored yet.
     is_new_status: bool,
+    /// True if the definition is deleted, and stays until its objects are gone.
+    waits_for_objects: bool,
 }
 
 /// Pending work. A status is there until it comes back in a newer definition.
@@ -57,24 +60,21 @@ pub struct NewStatus {
 impl Known {
     /// Takes the current definitions. `now` is the time of new conditions.
     pub fn update(&mut self, objects: &Objects, now: &str) -> Plan {
-        let names: BTreeSet<&str> = objects.values().map(|entry| entry.name()).collect_set();
+        let former = std::mem::replace(&mut self.objects, objects.clone());
         let mut groups = BTreeSet::new();
         let mut plan = Plan::default();
-        self.definitions.retain(|name, seen| {
-            let stays = names.contains(name.as_str());
-            if !stays {
-                plan.rows.insert(name.clone(), Vec::new());
+        for key in changed_keys(&former, objects) {
+            if let Some(entry) = objects.get(key) {
+                groups.extend(self.see(entry));
+            } else if let Some((name, seen)) = self.definitions.remove_entry(former[key].name()) {
+                plan.rows.insert(name, Vec::new());
                 groups.insert(seen.definition.group.clone());
             }
-            stays
-        });
-        for entry in objects.values() {
-            groups.extend(self.see(entry));
         }
         groups.iter().for_each(|group| self.settle(group, now, &mut plan.rows));
         let new = self.definitions.iter().filter(|(_, seen)| seen.is_new_status);
         plan.statuses = new.map(|(name, seen)| seen.new_status(name)).collect();
-        let waiting = self.definitions.iter().filter(|(_, seen)| seen.waits_for_objects());
+        let waiting = self.definitions.iter().filter(|(_, seen)| seen.waits_for_objects);
         plan.terminating = waiting.map(|(name, _)| name.clone()).collect();
         plan
     }
@@ -117,6 +117,7 @@ impl Known {
         let seen = Seen {
             revision,
             definition,
+            waits_for_objects: waits_for_objects(&outline),
             outline,
             accepted,
             is_settled: false,
@@ -137,7 +138,7 @@ impl Known {
             if seen.is_settled || seen.definition.group != group {
                 continue;
             }
-            if !seen.is_deleting() {
+            if !is_deleting(&seen.outline) {
                 let next = status(&seen.outline, &used, now);
                 if next != seen.outline["status"] {
                     seen.outline["status"] = next;
@@ -160,21 +161,12 @@ impl Seen {
         NewStatus { name: name.to_owned(), revision: self.revision, status }
     }
 
-    fn is_deleting(&self) -> bool {
-        at(&self.outline, "metadata.deletionTimestamp").is_some()
-    }
-
-    fn waits_for_objects(&self) -> bool {
-        let finalizers = items(&self.outline, "metadata.finalizers");
-        self.is_deleting() && finalizers.iter().any(|finalizer| finalizer == CLEANUP_FINALIZER)
-    }
-
     /// Makes the rows again if the definition or its status tells something else.
     fn new_rows(&mut self) -> Option<Vec<Arc<Resource>>> {
         let is_served =
             is_true(&self.outline, "NamesAccepted") || is_true(&self.outline, "Established");
         let names = if is_served { self.accepted.clone() } else { Names::default() };
-        let served_as = (names, self.is_deleting());
+        let served_as = (names, is_deleting(&self.outline));
         if self.served_as.as_ref() == Some(&served_as) {
             return None;
         }
@@ -184,6 +176,15 @@ impl Seen {
             _ => rows(&self.definition, names, *is_deleting).into_iter().map(Arc::new).collect(),
         })
     }
+}
+
+fn is_deleting(outline: &Value) -> bool {
+    at(outline, "metadata.deletionTimestamp").is_some()
+}
+
+fn waits_for_objects(outline: &Value) -> bool {
+    let finalizers = items(outline, "metadata.finalizers");
+    is_deleting(outline) && finalizers.iter().any(|finalizer| finalizer == CLEANUP_FINALIZER)
 }
 
 /// The inputs of the status. Schemas and annotations can be large and are left out.

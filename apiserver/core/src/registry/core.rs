@@ -280,7 +280,8 @@ fn caches_of(rows: &[Arc<Resource>], present: &Caches) -> Caches {
     let mut caches = Caches::new();
     // The stored version decides what is indexed.
     let stored = rows.iter().filter(|row| row.conversion.is_none());
-    for row in stored.chain(rows) {
+    let views = rows.iter().filter(|row| row.conversion.is_some());
+    for row in stored.chain(views) {
         caches.entry(ResourceCache::prefix_of(row)).or_insert_with_key(|prefix| {
             let known = present.get(prefix).filter(|known| known.fits(row)).cloned();
             known.unwrap_or_else(|| Arc::new(ResourceCache::new(row.clone())))

@@ -5,6 +5,7 @@
 
 use std::any::Any;
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use resources::resource::Resource;
@@ -15,7 +16,7 @@ use crate::cache::{Caches, ResourceCache};
 
 #[derive(Default)]
 pub struct Served {
-    /// By plural, which few groups and versions share.
+    /// By plural. Namesakes are sorted by group, since each group of a large provider may have one.
     kinds: HashMap<String, Vec<Arc<Kind>>>,
     rows: Vec<Arc<Resource>>,
     remotes: Remotes,
@@ -26,8 +27,11 @@ pub struct Served {
     documents: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
-fn is_at(kind: &Kind, group: &str, version: &str) -> bool {
-    kind.row.group == group && kind.row.version == version
+/// The positions of a group's versions among namesakes.
+fn versions_of(namesakes: &[Arc<Kind>], group: &str) -> Range<usize> {
+    let start = namesakes.partition_point(|kind| *kind.row.group < *group);
+    let count = namesakes[start..].iter().take_while(|kind| kind.row.group == group).count();
+    start..start + count
 }
 
 impl Served {
@@ -58,8 +62,12 @@ impl Served {
             };
             by_prefix.entry(prefix).or_insert_with(|| kind.clone());
             let namesakes = kinds.entry(row.plural.to_string()).or_default();
-            namesakes.retain(|other| !is_at(other, &row.group, &row.version));
-            namesakes.push(kind);
+            let mut versions = versions_of(namesakes, &row.group);
+            let end = versions.end;
+            match versions.find(|at| namesakes[*at].row.version == row.version) {
+                Some(at) => namesakes[at] = kind,
+                None => namesakes.insert(end, kind),
+            }
         }
         let remotes = self.remotes.clone();
         let has_own_metrics = self.has_own_metrics;
@@ -95,8 +103,12 @@ impl Served {
         &self.remotes
     }
 
+    fn versions(&self, group: &str, plural: &str) -> &[Arc<Kind>] {
+        self.kinds.get(plural).map_or(&[], |namesakes| &namesakes[versions_of(namesakes, group)])
+    }
+
     pub fn kind(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Kind>> {
-        self.kinds.get(plural)?.iter().find(|kind| is_at(kind, group, version))
+        self.versions(group, plural).iter().find(|kind| kind.row.version == version)
     }
 
     /// A resource by the `apiVersion` and `kind` of its objects.
@@ -106,9 +118,7 @@ impl Served {
 
     /// A resource by group and plural, in its stored version.
     pub fn resource(&self, group: &str, plural: &str) -> Option<&Arc<Kind>> {
-        let is_stored =
-            |kind: &&Arc<Kind>| kind.row.group == group && kind.row.conversion.is_none();
-        self.kinds.get(plural)?.iter().find(is_stored)
+        self.versions(group, plural).iter().find(|kind| kind.row.conversion.is_none())
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = &Arc<Kind>> {
