@@ -7,6 +7,8 @@ use crate::refusal::{LARGE_HEADS, Refusal};
 
 /// The size of one head, which leaves room for the cookies of single sign-on.
 pub const MAX_HEAD_BYTES: u32 = 64 << 10;
+/// As many as a request may have. Pages send a `Link` for each file that they preload.
+pub(crate) const MAX_RESPONSE_HEADERS: usize = 1000;
 /// The part of each head that does not count in the sum, so that an ordinary request is never refused.
 const FREE_BYTES: usize = 8 << 10;
 /// The sum of the rest. A single HTTP/2 connection can fill this, with bodies that never end.

@@ -21,7 +21,7 @@ use tokio::task::coop::unconstrained;
 use crate::dial::{Dialer, NewSocket};
 use crate::download::Download;
 use crate::driver::Driver;
-use crate::heads::MAX_HEAD_BYTES;
+use crate::heads::{MAX_HEAD_BYTES, MAX_RESPONSE_HEADERS};
 use crate::memory::{Holder, Ledger, STREAM_WINDOW};
 use crate::pool::{Link, Place, Pool, Sender};
 use crate::tls::BackendTls;
@@ -213,12 +213,14 @@ async fn handshake(stream: TokioIo<Stream>, scheme: Scheme) -> hyper::Result<Sen
     if scheme.is_http2() {
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder.initial_stream_window_size(STREAM_WINDOW).max_send_buf_size(HTTP2_SEND_BYTES);
+        builder.max_header_list_size(MAX_HEAD_BYTES);
         let (sender, connection) = builder.handshake::<_, Upload>(stream).await?;
         base::task::spawn(connection.map(log_end));
         return Ok(Sender::Http2(sender));
     }
     let mut builder = http1::Builder::new();
-    builder.max_buf_size(MAX_HEAD_BYTES as usize).preserve_header_case(true);
+    builder.max_buf_size(MAX_HEAD_BYTES as usize).max_headers(MAX_RESPONSE_HEADERS);
+    builder.preserve_header_case(true);
     let (sender, connection) = builder.handshake::<_, Upload>(stream).await?;
     Ok(Sender::Http1(sender, Driver::new(connection.with_upgrades().map(drop).boxed())))
 }

@@ -138,6 +138,21 @@ async fn the_proxy_bounds_heads() {
 }
 
 #[tokio::test]
+async fn a_response_may_have_a_thousand_headers() {
+    for (count, status) in [(1000, 200), (1001, 502)] {
+        let (mut client, back) = send("POST / HTTP/1.1\r\nhost: h\r\n\r\n").await;
+        let mut server = back.accept().await.unwrap().0;
+        head(&mut server).await;
+        let links = "link: </a>\r\n".repeat(count - 1);
+        let response = format!("HTTP/1.1 200 OK\r\n{links}content-length: 0\r\n\r\n");
+        server.write_all(response.as_bytes()).await.unwrap();
+        let answer = head(&mut client).await;
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
+        assert_eq!(answer.contains(&links), status == 200);
+    }
+}
+
+#[tokio::test]
 async fn a_websocket_passes_with_the_true_origin_of_its_client() {
     let upgrade = "connection: upgrade, hop\r\nupgrade: websocket\r\nhop: gone\r\n\r\n";
     let request = format!("GET /a?b HTTP/1.1\r\nhost: h\r\nx-forwarded-for: gone\r\n{upgrade}");
