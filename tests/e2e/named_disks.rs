@@ -127,6 +127,7 @@ fn a_claim_of_k3s_follows_its_config_map_grows_and_is_pinned_by_an_undo() {
     running(&cluster, "db");
     shows("its setup is not run", || kubectl(&cluster, "describe pvc db").ok());
     let name = cluster.field(&["pvc", "db"], "{.spec.volumeName}");
+    assert!(cluster.field(&["pv", &name], "{.spec.local.path}").ends_with("_default_db"));
     shell.ok(&format!("touch disk/{name}_default_db/rows"));
 
     let larger = json!({"spec": {"resources": {"requests": {"storage": "2Gi"}}}});
@@ -139,6 +140,22 @@ fn a_claim_of_k3s_follows_its_config_map_grows_and_is_pinned_by_an_undo() {
     shell.ok(&format!("coracle undo -n default --to {before} --yes"));
     eventually("the end of the volume", || kubectl(&cluster, "get pv -oname").ok().is_empty());
     shell.ok(&format!("ls data/volumes/.bin/pinned-{name} disk/.coracle-volumes/*/released/rows"));
+}
+
+#[test]
+fn a_cluster_of_kind_serves_a_class_of_kinds_provisioner() {
+    let shell = Shell::new();
+    shell.ok("kind create cluster");
+    let class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
+        "metadata": {"name": "gp2"}, "provisioner": "rancher.io/local-path"});
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "db"}, "spec": {
+        "storageClassName": "gp2", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
+    for object in [class, claim] {
+        shell.ok(&format!("echo '{object}' | kubectl create -f-"));
+    }
+    shows("Bound", || shell.ok("kubectl get pvc db"));
+    shell.ok("kubectl delete pvc db");
+    eventually("the end of the volume", || shell.ok("kubectl get pv -oname").is_empty());
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::task::BoxFuture;
-use client::light::{Claim, Node, StorageClass, Volume};
+use client::light::{Claim, Node, Pod, StorageClass, Volume};
 use client::local_volume::{self, HOLDS_VOLUMES, OF_K3S, PREFIX, Step};
 use kube::Client;
 use kube::api::{DeleteParams, Patch};
@@ -35,13 +35,15 @@ use crate::objects::{BinPage, Light};
 
 pub(super) const NAME: &str = objects::local_volume::PROVISIONER;
 const CLASS_OF_K3S: &str = "local-path";
+/// Annotation of a class: the source of its volumes, `local` or `hostPath`.
+const VOLUME_TYPE: &str = "defaultVolumeType";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Keeps a volume that is deleted before its claim until its directory is removed.
 const FINALIZER: &str = "coracle.io/local-path";
 /// Annotation of a released volume: a time at which its Node had no room for its order.
 const HELD_UP_AT: &str = "coracle.io/held-up-at";
-/// Interval of looks at a claim that waits for a corrected ConfigMap, or for its predecessor's directory.
+/// Interval of looks at a claim that waits for a corrected ConfigMap, another provisioner, or its predecessor's directory.
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Configuration of the provisioner.
@@ -55,6 +57,8 @@ pub struct LocalVolumes {
     pub directory: PathBuf,
     /// True if it also stands for k3s's provisioner, which then must not run.
     pub serves_local_path: bool,
+    /// True if it serves the classes of that provisioner, which kind has too, while the cluster has no pod of it.
+    pub substitutes_local_path: bool,
     /// The disk for k3s's classes on the nodes that have none of their own.
     pub local_path_dir: Option<PathBuf>,
 }
@@ -95,7 +99,7 @@ impl LocalVolumes {
                     Some(_) => {}
                     None => {
                         let is_first = !std::mem::replace(&mut has_default, true);
-                        let class = json!({
+                        let mut class = json!({
                             "apiVersion": "storage.k8s.io/v1",
                             "kind": "StorageClass",
                             "metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_first.to_string()}},
@@ -104,6 +108,9 @@ impl LocalVolumes {
                             "allowedTopologies": topology,
                             "allowVolumeExpansion": true,
                         });
+                        if provisioner == OF_K3S {
+                            class["metadata"]["annotations"][VOLUME_TYPE] = "local".into();
+                        }
                         objects.create::<StorageClass>(&class).await?;
                     }
                 }
@@ -164,7 +171,7 @@ fn volume(name: &str, node: &str, path: &Path, claim: &Claim, class: &StorageCla
     if is_ephemeral(claim) {
         annotations[EPHEMERAL_CLAIM] = json!(claim.uid());
     }
-    let kind = claim.annotation("volumeType").or(class.annotation("defaultVolumeType"));
+    let kind = claim.annotation("volumeType").or(class.annotation(VOLUME_TYPE));
     let path = path.to_string_lossy();
     let (kind, source) = if kind.is_some_and(|kind| kind.eq_ignore_ascii_case("local")) {
         ("local", json!({"path": path}))
@@ -212,6 +219,7 @@ pub async fn run(context: Context, config: LocalVolumes) {
                     api.queue_matching(Creator::concerns);
                 }
             });
+    let creator = if config.substitutes_local_path { creator.reads::<Pod>() } else { creator };
     let remover =
         Controller::new(&context, Remover { config: config.clone(), orders: orders.clone() })
             .reads::<Claim>()
@@ -258,13 +266,18 @@ impl Reconciler for Creator {
     async fn reconcile(&self, api: &Session, claim: &Claim) -> Result<Requeue> {
         let name = format!("{PREFIX}{}", claim.uid());
         // The annotation alone is no authority: the claim's author can set it.
-        let class = api
-            .cache::<StorageClass>()
-            .find("", claim.class())
-            .filter(|class| self.config.serves(Some(&class.provisioner)));
+        let class = api.cache::<StorageClass>().find("", claim.class());
         let (Some(class), None) = (class, api.cache::<Volume>().find("", &name)) else {
             return Ok(None);
         };
+        if !self.config.serves(Some(&class.provisioner)) {
+            if !self.config.substitutes_local_path || class.provisioner != OF_K3S {
+                return Ok(None);
+            }
+            if has_provisioner_pod(api) {
+                return Ok(Some(RETRY));
+            }
+        }
         if let Some(request) = unsupported(claim, &class) {
             let message = format!("{NAME} makes directories and does not support {request}");
             api.warning(claim, "ProvisioningFailed", &message);
@@ -312,6 +325,14 @@ impl Reconciler for Creator {
         );
         Ok(None)
     }
+}
+
+/// True if local-path-provisioner is installed, by its manifest or by its chart.
+fn has_provisioner_pod(api: &Session) -> bool {
+    api.cache::<Pod>().list().iter().any(|pod| {
+        let names = ["app", "app.kubernetes.io/name"].map(|key| pod.label(key));
+        names.contains(&Some("local-path-provisioner"))
+    })
 }
 
 /// A volume whose claim is gone, and whose data has yet to leave `path`.

@@ -49,8 +49,7 @@ impl Sweeper for Collector {
             if let Some(path) = volume.annotation(local_volumes::PATH_ON_DISK) {
                 unowned.remove(&self.parent.join(path));
             }
-            let source = volume.spec.host_path.as_ref();
-            if let Some(path) = source.and_then(|source| source["path"].as_str()) {
+            if let Some(path) = volume.path() {
                 unowned.remove(Path::new(path));
             }
         }

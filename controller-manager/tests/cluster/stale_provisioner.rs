@@ -86,6 +86,7 @@ fn provision(
         has_node: true,
         directory: directory.to_owned(),
         serves_local_path: false,
+        substitutes_local_path: false,
         local_path_dir: None,
     });
     let cancel = CancellationToken::new();

@@ -23,6 +23,7 @@ fn provisioner(node: &str, directory: &Path) -> Option<LocalVolumes> {
         has_node: false,
         directory: directory.to_owned(),
         serves_local_path: false,
+        substitutes_local_path: false,
         local_path_dir: None,
     })
 }

@@ -372,6 +372,7 @@ impl Settings {
             node: self.host.name.clone(),
             has_node: self.runtime != RuntimeKind::None,
             serves_local_path: self.local_path_class,
+            substitutes_local_path: network::isolation::is_inside(),
             local_path_dir: self.local_path_dir.as_deref().map(Path::to_owned),
             directory: match network::isolation::is_inside() {
                 true => local::isolated::VOLUMES.into(),
