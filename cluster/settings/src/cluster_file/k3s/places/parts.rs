@@ -6,6 +6,7 @@ use super::site::{FIELD, Occasion, Site, has_content};
 use crate::cluster_file::Flags;
 use crate::cluster_file::k3s::{Keys, defaults};
 use crate::key;
+use crate::node::network::plug_in_configuration;
 
 pub(super) fn add(site: &Site, keys: &Keys, flags: &mut Flags) {
     // An imported Node has its labels, and a further one would change where pods may run.
@@ -41,6 +42,18 @@ pub(super) fn check_traefik_file(site: &Site, file: &Path, flags: &mut Flags) {
     if site.occasion == Occasion::Start && has_content(file) && crate::manifests::is_of_k3s(file) {
         flags.remarks.push(format!(
             "{}: k3s's own HelmChart is not applied; put your values into a HelmChartConfig kube-system/traefik",
+            file.display()
+        ));
+    }
+}
+
+/// Pods were attached by the first file. Only flannel's is carried over, with the plug-ins that are chained to it.
+pub(super) fn check_cni_files(directory: &Path, flags: &mut Flags) {
+    let first = plug_in_configuration(directory).filter(|_| !flags.has(key!("cni-conf-dir")));
+    if let Some(file) = first.filter(|file| !file.ends_with("10-flannel.conflist")) {
+        flags.remarks.push(format!(
+            "{}: pods start without it, on the built-in network; after the move, delete it, restart the add-on \
+             that wrote it, such as Multus, and then the pods that need it",
             file.display()
         ));
     }

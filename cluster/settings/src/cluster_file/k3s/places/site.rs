@@ -54,7 +54,7 @@ impl Site {
     /// The advice, if the subject is lost on this occasion.
     fn advice(&self, fate: Fate) -> Option<&'static str> {
         match fate {
-            Fate::Taken(_) | Fate::InUse | Fate::Inherited => None,
+            Fate::Taken(_) | Fate::Examined(_) | Fate::InUse | Fate::Inherited => None,
             Fate::TakenByImport(advice) => (self.occasion == Occasion::Start).then_some(advice),
             Fate::Lost(advice) => Some(advice),
         }
@@ -73,6 +73,9 @@ pub fn add(site: &Site, keys: &Keys, flags: &mut Flags) {
         let Some(path) = site.path(place) else { continue };
         if let Fate::Taken(take) = fate {
             take(site, &path, flags);
+        }
+        if let (Fate::Examined(examine), Occasion::Import) = (fate, site.occasion) {
+            examine(&path, flags);
         }
         let is_given = [key!("volumes-dir"), key!("encryption-provider-config")]
             .into_iter()

@@ -38,6 +38,8 @@ pub enum Subject {
 pub enum Fate {
     /// The function adds the settings that the path stands for. The path may be missing.
     Taken(fn(&Site, &Path, &mut Flags)),
+    /// The running host writes there too. The function names the files that an import leaves without effect.
+    Examined(fn(&Path, &mut Flags)),
     /// The running host reads or writes it in its place.
     InUse,
     /// An import takes it. A start names it, with this advice.
@@ -48,7 +50,7 @@ pub enum Fate {
     Lost(&'static str),
 }
 
-use Fate::{InUse, Inherited, Lost, Taken, TakenByImport};
+use Fate::{Examined, InUse, Inherited, Lost, Taken, TakenByImport};
 use Subject::{File, Image, Mount, NodeLabel, Objects, RuntimeMount, Variable};
 
 const CLUSTER: &str =
@@ -76,6 +78,7 @@ pub const TABLE: &[(Subject, Fate)] = &[
     (File(IMAGES), InUse),
     (File(MANIFESTS), InUse),
     (File("server/static"), InUse),
+    (File("agent/etc/cni/net.d"), Examined(parts::check_cni_files)),
     (Mount("agent/etc/cni/net.d"), InUse),
     (Mount("data/cni"), InUse),
     (File(SECCOMP), TakenByImport("profiles are read from kubelet/seccomp in a server's data directory, and from seccomp in an agent's")),

@@ -71,6 +71,8 @@ fn each_place_is_taken_or_named() {
         (template, "plugins.cri.containerd.default_runtime_name = 'absent'", "refused", true, true),
         (template, "[broken\ndefault_runtime_name = 'runsc'", "refused", true, true),
         ("server/manifests/traefik.yaml", "kind: HelmChartConfig", "traefik.yaml", false, false),
+        ("agent/etc/cni/net.d/00-multus.conflist", "{}", "pods start without it", false, true),
+        ("agent/etc/cni/net.d/10-flannel.conflist", "{}", "pods start without it", false, false),
         ("server/db/state.db", "x", "state.db: ", true, false),
         ("etc/default/k3s", "", "etc/default", false, false),
         ("var/lib/rancher/credentialprovider/config.yaml", "x", "needs both", true, true),
