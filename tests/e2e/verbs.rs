@@ -115,6 +115,26 @@ fn kinds_file_gives_its_nodes_and_the_internal_kubeconfig_works_on_them() {
 }
 
 #[test]
+fn without_root_kind_refuses_a_limit_and_an_address_that_cannot_work() {
+    let shell = Shell::new();
+    tests::require_user_namespaces();
+    shell.ok("chmod 755 .; mkdir user clusters; chown 65534:65534 user clusters");
+    install(&shell.home().join("user"));
+    let kind = format!("{AS_USER} user/coracle kind");
+    shell.ok("printf 'kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4
+kubeadmConfigPatches: [\"{kind: KubeletConfiguration, podPidsLimit: 99}\"]' >kind.yaml");
+    shell.refuses(&format!("{kind} create cluster --config kind.yaml"), "no pod could start");
+
+    shell.ok(&format!("{kind} create cluster --name hub"));
+    let internal = format!("{kind} get kubeconfig --name hub --internal");
+    let said = shell.ok(&format!("{internal} 2>&1 >/dev/null"));
+    assert!(said.contains("only within this cluster"), "{said}");
+    shell.ok(&format!("{kind} create cluster --name spoke"));
+    shell.refuses(&internal, "also the internal address of cluster \"spoke\"");
+    shell.ok(&format!("{kind} delete clusters --all"));
+}
+
+#[test]
 fn a_removal_ends_the_pods_of_a_killed_cluster() {
     let shell = Shell::new();
     shell.ok(

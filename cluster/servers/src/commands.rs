@@ -45,7 +45,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;
     let preload = Preload::prepare(&options, &data_dir)?;
     if flags.k3s.has(K3sPart::Rootless) {
-        run::up::enter_rootless(&options, &data_dir);
+        run::up::enter_rootless(&options, &data_dir)?;
     }
     let supervisor = Supervisor::default();
     let server = Server::new(flags, &options, &data_dir, &supervisor)?;

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use local::choice::Places;
 use operate::cluster::{Cluster, Merge};
 
@@ -71,7 +71,8 @@ impl Call {
             }
             Command::Get(Get::Kubeconfig { name, address }) => {
                 let cluster = self.require(name.get()?)?;
-                let server = address.is_internal().then(|| internal_url(&cluster)).transpose()?;
+                let server =
+                    address.is_internal().then(|| self.unique_url(&cluster)).transpose()?;
                 println!("{}", cluster.kubeconfig(server.as_deref())?);
             }
             Command::Export(Export::Kubeconfig { name, file, address }) => {
@@ -100,6 +101,27 @@ impl Call {
             }
         }
         Ok(())
+    }
+
+    /// The internal URL, unless it would lead the pods of another cluster to their own API.
+    fn unique_url(&self, cluster: &Cluster) -> anyhow::Result<String> {
+        let url = internal_url(cluster)?;
+        let twin = self.clusters()?.into_iter().find(|(_, other)| {
+            other.local.data_dir != cluster.local.data_dir
+                && other.local.is_running()
+                && internal_url(other).is_ok_and(|theirs| theirs == url)
+        });
+        if let Some((name, _)) = twin {
+            bail!(
+                "{url} is also the internal address of cluster {name:?}, whose pods would reach their own API; \
+                 clusters reach each other only if root creates them. For this cluster's own pods, leave out \
+                 --internal and set the server to https://kubernetes.default.svc"
+            );
+        }
+        if !run_process::host::rootless::is_root() {
+            self.say("warning: without root, this address works only within this cluster");
+        }
+        Ok(url)
     }
 
     pub fn say(&self, line: &str) {

@@ -37,7 +37,7 @@ pub fn keeping_version(
 }
 
 /// Enters a user namespace if a user's node runs containers. No thread may exist yet.
-pub fn enter_rootless(options: &Settings, data_dir: &DataDir) {
+pub fn enter_rootless(options: &Settings, data_dir: &DataDir) -> anyhow::Result<()> {
     if !rootless::is_root() && !options.is_simulated() && options.runtime != RuntimeKind::Cri {
         // Now, because processes in other users' namespaces cannot be looked at from inside of one.
         let killed = clean::remove_dead_rootless(&clean::find_rootless()).len();
@@ -45,7 +45,25 @@ pub fn enter_rootless(options: &Settings, data_dir: &DataDir) {
             tracing::info!("killed {killed} pods whose cluster was killed and its data deleted");
         }
         rootless::enter(&data_dir.runtime());
+        // A cluster that has run still starts, so that its data can be reached. Its pods get an event.
+        if !local::identity::has_run(data_dir.path()) {
+            check_process_limit(options)?;
+        }
     }
+    Ok(())
+}
+
+/// Fails if the node would start no pod, because it cannot limit their processes.
+fn check_process_limit(options: &Settings) -> anyhow::Result<()> {
+    let cgroups = rootless::Abilities::entered().map(|abilities| &abilities.limits_cpu);
+    let limit = options.containers.hardening.policy().pod_pids_limit;
+    if let (Some(limit), Some(Err(reason))) = (limit, cgroups) {
+        anyhow::bail!(
+            "no pod could start, because the limit of {limit} processes in a pod cannot be enforced: {reason}; \
+             run as root, or set podPidsLimit or --pod-max-pids to -1"
+        );
+    }
+    Ok(())
 }
 
 /// Joins the user's store of images. A cluster also runs without it.
@@ -69,7 +87,7 @@ pub fn run(record: &settings::Record, renew_contexts: RenewContexts) -> anyhow::
     options.follow_host(data_dir.path())?;
     let preload = Preload::prepare(&options, &data_dir)?;
     let shared = shared_images::place_for(data_dir.path(), options.record.is_temporary());
-    enter_rootless(&options, &data_dir);
+    enter_rootless(&options, &data_dir)?;
     share_images(&options, &data_dir, shared.as_deref());
     let role = Alone { options: &options, data_dir: &data_dir, renew_contexts };
     let result = match options.is_isolated() {
