@@ -18,7 +18,7 @@ pub fn run(input: &[u8]) -> Option<()> {
     let packet = Packet::parse(&frame)?;
     let flow = packet.flow;
     let payload = packet.payload().to_vec();
-    assert!(packet.frame().ends_with(&payload));
+    assert!(packet.admitted().ends_with(&payload));
     assert!(packet.quote().unreachable(Unreachable::Host).len() > LINK_BYTES);
     match packet.kind {
         Kind::Tcp => {

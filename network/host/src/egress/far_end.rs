@@ -1,13 +1,13 @@
-//! The network namespace of the link's far end, in which every address is local for TCP.
+//! The network namespace of the link's far end, in which every address is local.
 //!
 //! | packet | way |
 //! |---|---|
-//! | TCP from the node | to the sockets here |
-//! | anything else from the node | to the packet sockets alone |
-//! | from a socket here, with the mark [`OUTGOING`] | to the node |
-//! | the kernel's reset for a segment without a socket | to loopback |
+//! | from the node | to the sockets here |
+//! | from a socket that is bound to the link | to the node, since such a socket ignores the routes of other links |
+//! | the kernel's own answer: a reset, an echo reply or an ICMP error | to loopback |
 //!
-//! A reset on loopback is passed on by the process, unless it answers a SYN, whose fate the outer handshake decides.
+//! Of those answers the process passes on only the resets, and not that of a SYN, whose fate the outer handshake
+//! decides. Routing rules could tell the packets apart as well, but small kernels have no policy routing.
 
 use std::fs::File;
 
@@ -20,15 +20,17 @@ use crate::netlink::{CREATE, EXCLUSIVE, Message};
 use crate::node_netns::EGRESS;
 use crate::{Error, nat, netns, route};
 
-/// The mark of the listeners and their connections.
-pub(super) const OUTGOING: u32 = 1;
+/// The far end of the link.
+pub(super) const LINK: &str = "egress1";
 
-// Numbers of `linux/fib_rules.h`.
-const TO_TABLE: u8 = 1;
-const BLACKHOLE: u8 = 6;
-const PRIORITY: u16 = 6;
-const MARK: u16 = 10;
-const IP_PROTOCOL: u16 = 22;
+/// Settings below `net/ipv4` that only spare the kernel some work.
+const TUNING: [(&str, &str); 3] = [
+    // A socket in TIME_WAIT would answer the SYN of a pod that uses its port again, and delay the connection.
+    ("tcp_max_tw_buckets", "0"),
+    ("icmp_echo_ignore_all", "1"),
+    // The errors that nobody reads would count against a rate that older kernels share with the host.
+    ("icmp_ratemask", "0"),
+];
 
 /// Creates the namespace, in place of one that an earlier process has left.
 ///
@@ -42,27 +44,22 @@ pub(super) fn create() -> Result<File, Error> {
 
 /// Sets up the calling thread's namespace, whose end of the link has the index `far`.
 pub(super) fn configure(netlink: &Netlink, far: u32) -> Result<(), Error> {
+    let loopback = netlink.index(LOOPBACK)?;
     // With the link's hardware address, frames pass between the two unchanged.
-    let loopback = link::change(netlink.index(LOOPBACK)?, UP).bytes(libc::IFLA_ADDRESS, &MAC);
-    netlink.execute("bring up", LOOPBACK, accept_local_sources(loopback))?;
-    netlink.execute("configure", EGRESS, accept_local_sources(link::change(far, 0)))?;
-
-    let add = |priority, action, table| rule(libc::RTM_NEWRULE, priority, action, table);
-    for request in [
-        add(1, TO_TABLE, libc::RT_TABLE_MAIN).number(MARK, OUTGOING),
-        add(2, TO_TABLE, libc::RT_TABLE_LOCAL).bytes(IP_PROTOCOL, &[libc::IPPROTO_TCP as u8]),
-        add(3, BLACKHOLE, libc::RT_TABLE_UNSPEC),
-        rule(libc::RTM_DELRULE, 0, TO_TABLE, libc::RT_TABLE_LOCAL),
-    ] {
-        netlink.execute("set up policy routing in namespace", EGRESS, request)?;
+    let up = link::change(loopback, UP).bytes(libc::IFLA_ADDRESS, &MAC);
+    netlink.execute("bring up", LOOPBACK, up)?;
+    netlink.execute("configure", LINK, accept_local_sources(link::change(far, 0)))?;
+    // The way back to a pod seems to be loopback, so a filter that is inherited from the host would drop all.
+    for link in ["all", LINK] {
+        nat::set(&format!("/proc/sys/net/ipv4/conf/{link}/rp_filter"), "0")?;
     }
-    for request in [route::through(Ipv4Net::default().into(), far, 0), all_local(far)] {
+    for request in [route::through(Ipv4Net::default().into(), far, 0), all_local(loopback)] {
         netlink.execute("add a route in namespace", EGRESS, request)?;
     }
-
-    // A socket in TIME_WAIT would answer the SYN of a pod that uses its port again, and delay the connection.
-    if let Err(error) = nat::set("/proc/sys/net/ipv4/tcp_max_tw_buckets", "0") {
-        tracing::debug!(%error, "pods' connections to the outside keep their TIME_WAIT");
+    for (setting, value) in TUNING {
+        if let Err(error) = nat::set(&format!("/proc/sys/net/ipv4/{setting}"), value) {
+            tracing::debug!(%error, "the namespace of pods' connections to the outside is not tuned");
+        }
     }
     Ok(())
 }
@@ -78,15 +75,9 @@ fn accept_local_sources(change: Message) -> Message {
     })
 }
 
-fn rule(kind: u16, priority: u32, action: u8, table: u8) -> Message {
-    let header = [[libc::AF_INET as u8, 0, 0, 0], [table, 0, 0, action], [0; 4]];
-    Message::new(kind, 0, header.as_flattened()).number(PRIORITY, priority)
-}
-
-/// The route names the link, so that it also satisfies an `rp_filter` that the namespace inherits from the host.
-fn all_local(link: u32) -> Message {
+fn all_local(loopback: u32) -> Message {
     let local = [libc::RT_TABLE_LOCAL, libc::RTPROT_STATIC, libc::RT_SCOPE_HOST, libc::RTN_LOCAL];
     let header = [[libc::AF_INET as u8, 0, 0, 0], local, [0; 4]];
     Message::new(libc::RTM_NEWROUTE, CREATE | EXCLUSIVE, header.as_flattened())
-        .number(libc::RTA_OIF, link)
+        .number(libc::RTA_OIF, loopback)
 }

@@ -1,4 +1,4 @@
-//! The veth pair at the end of the node's default route, and the packet sockets at its far end.
+//! The veth pair at the end of the node's default route, and the packet sockets at its ends.
 //!
 //! A tun device would do, but hosts and containers may withhold `/dev/net/tun`.
 
@@ -15,16 +15,18 @@ use nix::sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockType, setsoc
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-use super::far_end;
-use super::listener::ADMITTED;
-use super::packet::{ACK, ETHERNET_BYTES, MAC, RST, SYN, TCP, TCP_FLAGS, Unreachable};
-use super::socket_filter::{self, DROP, PASS, and, load_byte, load_transport_byte, skip_unless};
+use super::far_end::{self, LINK as FAR_END};
+use super::packet::{
+    ACK, ADMITTED, ETHERNET_BYTES, MAC, RST, SENDER, SYN, TCP, TCP_FLAGS, Unreachable,
+};
+use super::socket_filter::{
+    self, DROP, PASS, and, load_byte, load_link_byte, load_transport_byte, skip_unless,
+};
 use crate::link::{self, LOOPBACK, Netlink, UP};
 use crate::netlink::{self, Message};
 use crate::{Error, netns, node_netns, route};
 
 const NEAR_END: &str = "egress0";
-const FAR_END: &str = "egress1";
 /// The near end has the first address.
 pub(super) const RANGE: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(169, 254, 254, 1), 24);
 /// Any datagram fits. Segments have the size that the pod asks for.
@@ -37,13 +39,17 @@ const QUEUES: usize = 16;
 const QUEUE_BYTES: usize = 4 << 20;
 
 const PACKET_VNET_HDR: libc::c_int = 15;
+/// A packet socket that is bound to it only sends.
+const NO_PROTOCOL: u16 = 0;
 
-/// Packet sockets in the far end's namespace.
+/// The packet sockets.
 pub(super) struct Sockets {
-    /// On the link. Of TCP they get only the SYNs.
+    /// On the far end. Of TCP they get only the pods' SYNs.
     pub queues: Vec<OwnedFd>,
-    /// Sends SYNs to the listeners, and gets the kernel's resets for unknown connections.
+    /// On the loopback beside it. Gets the kernel's resets for unknown connections.
     pub loopback: OwnedFd,
+    /// On the near end. Sends SYNs to the listeners, and gets nothing.
+    pub near: OwnedFd,
 }
 
 /// Creates the pair, in place of one that an earlier process has left, and routes everything to it.
@@ -58,7 +64,7 @@ pub(super) fn create() -> Result<Sockets, Error> {
             .number(libc::IFLA_NET_NS_FD, namespace.as_raw_fd().cast_unsigned())
     });
     netlink.execute("create link", NEAR_END, end(pair))?;
-    let sockets = netns::within(node_netns::EGRESS, open_far_end)??;
+    let (queues, loopback) = netns::within(node_netns::EGRESS, open_far_end)??;
     let near = netlink.index(NEAR_END)?;
     netlink.address(near, RANGE.into())?;
     netlink.execute(
@@ -73,21 +79,23 @@ pub(super) fn create() -> Result<Sockets, Error> {
         crate::nat::enable_forwarding().map_err(io::Error::other)
     });
     forwarding.map_err(Error::io("forward packets to", NEAR_END))?;
-    Ok(sockets)
+    let near = node_netns::open(move || packet_socket(near, NO_PROTOCOL, &[DROP]));
+    Ok(Sockets { queues, loopback, near: near.map_err(Error::io("open a socket on", NEAR_END))? })
 }
 
-/// Runs in the far end's namespace.
-fn open_far_end() -> Result<Sockets, Error> {
+/// Runs in the far end's namespace. Returns the queues and the socket on loopback.
+fn open_far_end() -> Result<(Vec<OwnedFd>, OwnedFd), Error> {
     let netlink = Netlink::open_here()?;
     let far = netlink.index(FAR_END)?;
     netlink.execute("bring up", FAR_END, link::change(far, FLAGS))?;
     far_end::configure(&netlink, far)?;
     let queues = (0..QUEUES).map(|_| queue(far)).collect::<io::Result<_>>();
-    let loopback = loopback(netlink.index(LOOPBACK)?);
-    Ok(Sockets {
-        queues: queues.map_err(Error::io("open sockets on", FAR_END))?,
-        loopback: loopback.map_err(Error::io("open a socket on", LOOPBACK))?,
-    })
+    // The reset for a SYN has ACK too, and so stays here.
+    let loopback = receiver(netlink.index(LOOPBACK)?, RST, DROP);
+    Ok((
+        queues.map_err(Error::io("open sockets on", FAR_END))?,
+        loopback.map_err(Error::io("open a socket on", LOOPBACK))?,
+    ))
 }
 
 /// Has the kernel split what a program sends with `UDP_SEGMENT`, as QUIC libraries do.
@@ -109,43 +117,46 @@ fn split_datagrams(link: u32) -> io::Result<()> {
 }
 
 fn queue(link: u32) -> io::Result<OwnedFd> {
-    let queue = packet_socket(link, SYN)?;
+    let queue = receiver(link, SYN, PASS)?;
     setsockopt(&queue, sockopt::RcvBuf, &QUEUE_BYTES)?;
     let mode = libc::PACKET_FANOUT_HASH | libc::PACKET_FANOUT_FLAG_DEFRAG;
     set_packet_option(&queue, libc::PACKET_FANOUT, mode << 16 | link & 0xffff)?;
     Ok(queue)
 }
 
-fn loopback(link: u32) -> io::Result<OwnedFd> {
-    // The reset for a SYN has ACK too, and so stays here.
-    let socket = packet_socket(link, RST)?;
-    setsockopt(&socket, sockopt::Mark, &ADMITTED)?;
-    Ok(socket)
-}
-
 /// A socket for the IPv4 packets of a link. Of TCP it gets the segments that have only `flag` of SYN, ACK and RST.
-fn packet_socket(link: u32, flag: u8) -> io::Result<OwnedFd> {
+/// `others` is the verdict on other protocols.
+fn receiver(link: u32, flag: u8, others: libc::sock_filter) -> io::Result<OwnedFd> {
     const IP: u32 = ETHERNET_BYTES as u32;
     const PROTOCOL: u32 = 9;
-    let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
-    let socket = socket::socket(AddressFamily::Packet, SockType::Raw, flags, None)?;
     let [find_tcp, load_flags] = load_transport_byte(IP, TCP_FLAGS as u32);
     let filter = [
+        // Our own copy of a SYN would ask for its connection once more.
+        load_link_byte(SENDER),
+        skip_unless(ADMITTED.into(), 1),
+        DROP,
         load_byte(IP + PROTOCOL),
-        skip_unless(TCP.into(), 4),
+        skip_unless(TCP.into(), 6),
         find_tcp,
         load_flags,
         and((SYN | ACK | RST).into()),
         skip_unless(flag.into(), 1),
         PASS,
         DROP,
+        others,
     ];
-    socket_filter::attach(&socket, &filter)?;
+    packet_socket(link, libc::ETH_P_IP as u16, &filter)
+}
+
+fn packet_socket(link: u32, protocol: u16, filter: &[libc::sock_filter]) -> io::Result<OwnedFd> {
+    let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
+    let socket = socket::socket(AddressFamily::Packet, SockType::Raw, flags, None)?;
+    socket_filter::attach(&socket, filter)?;
     // A frame whose checksum is left to the hardware can then be sent again as it is.
     set_packet_option(&socket, PACKET_VNET_HDR, 1)?;
     let address = libc::sockaddr_ll {
         sll_family: libc::AF_PACKET as u16,
-        sll_protocol: (libc::ETH_P_IP as u16).to_be(),
+        sll_protocol: protocol.to_be(),
         sll_ifindex: link as i32,
         sll_hatype: 0,
         sll_pkttype: 0,

@@ -1,7 +1,7 @@
 //! The listeners in the far end's namespace, one for each port that pods are connecting to.
 //!
-//! A listener ignores the SYNs that come from pods. It answers only their copies with the mark [`ADMITTED`], which
-//! the process sends over loopback once the outer connection stands.
+//! A listener ignores the SYNs that come from pods. It answers only their copies from the sender [`ADMITTED`], which
+//! the process sends over the link once the outer connection stands.
 
 use std::collections::HashMap;
 use std::io;
@@ -17,15 +17,12 @@ use nix::sys::socket::{
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
-use super::far_end::OUTGOING;
-use super::packet::{Flow, SYN, TCP_FLAGS};
+use super::far_end;
+use super::packet::{ADMITTED, Flow, SENDER, SYN, TCP_FLAGS};
 use super::relay::RESET_ON_CLOSE;
-use super::socket_filter::{self, DROP, LOAD_MARK, PASS, and, load_byte, skip_unless};
+use super::socket_filter::{self, DROP, PASS, and, load_byte, load_link_byte, skip_unless};
 use crate::netns;
 use crate::node_netns::EGRESS;
-
-/// The mark of a SYN that a listener answers. Marks are cleared between namespaces, so no pod can set it.
-pub(super) const ADMITTED: u32 = 2;
 
 /// Unused listeners that stay open until the next sweep, because opening one takes a thread.
 const MAX_IDLE: usize = 16;
@@ -118,14 +115,14 @@ fn listen(port: u16) -> io::Result<std::net::TcpListener> {
     let listener = socket::socket(AddressFamily::Inet, SockType::Stream, flags, None)?;
     // The connections of an earlier listener may still have the port.
     setsockopt(&listener, sockopt::ReuseAddr, &true)?;
-    setsockopt(&listener, sockopt::Mark, &OUTGOING)?;
+    setsockopt(&listener, sockopt::BindToDevice, &far_end::LINK.into())?;
     setsockopt(&listener, sockopt::Linger, &RESET_ON_CLOSE)?;
     let only_admitted = [
         load_byte(TCP_FLAGS as u32),
         and(SYN.into()),
         skip_unless(SYN.into(), 2),
-        LOAD_MARK,
-        skip_unless(ADMITTED, 1),
+        load_link_byte(SENDER),
+        skip_unless(ADMITTED.into(), 1),
         PASS,
         DROP,
     ];

@@ -5,6 +5,10 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 /// Hardware address of both ends of the link. Without ARP, an interface addresses its frames to itself.
 pub(super) const MAC: [u8; 6] = [0x0a, 0x58, 0xa9, 0xfe, 0xfe, 0x01];
+/// Offset in the Ethernet header of the last byte of the sender's address.
+pub(super) const SENDER: u32 = 11;
+/// That byte in a SYN which a listener answers. The node writes this header for the packets of its pods.
+pub(super) const ADMITTED: u8 = 0x02;
 
 const OFFLOAD_BYTES: usize = 10;
 pub(super) const ETHERNET_BYTES: usize = 14;
@@ -89,8 +93,11 @@ impl<'a> Packet<'a> {
         Some(Self { frame, transport, kind, flow })
     }
 
-    pub fn frame(&self) -> &[u8] {
-        self.frame
+    /// A copy of the frame whose sender is [`ADMITTED`].
+    pub fn admitted(&self) -> Vec<u8> {
+        let mut frame = self.frame.to_vec();
+        frame[OFFLOAD_BYTES + SENDER as usize] = ADMITTED;
+        frame
     }
 
     /// The bytes for a datagram socket: UDP's payload, or the whole echo request.

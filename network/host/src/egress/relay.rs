@@ -43,7 +43,7 @@ pub(super) struct Request {
 /// The parts that all connections share.
 pub(super) struct Relay {
     pub link: Arc<Link>,
-    pub loopback: Arc<Link>,
+    pub near_end: Link,
     pub listeners: Listeners,
 }
 
@@ -98,7 +98,7 @@ impl Relay {
             return None;
         };
         for _ in 0..SYN_ATTEMPTS {
-            self.loopback.send(&request.syn);
+            self.near_end.send(&request.syn);
             if let Ok(inner) = timeout(SYN_INTERVAL, expected.accept()).await {
                 return inner;
             }

@@ -56,7 +56,7 @@ pub fn start(cluster: Ipv4Net) -> BoxFuture<'static, Result<(), Error>> {
 
 struct Egress {
     link: Arc<Link>,
-    loopback: Arc<Link>,
+    loopback: Link,
     connections: Connections,
     flows: Flows,
     cluster: Ipv4Net,
@@ -65,10 +65,10 @@ struct Egress {
 impl Egress {
     fn open(sockets: Sockets, cluster: Ipv4Net) -> io::Result<Self> {
         let link = Arc::new(Link::new(sockets.queues)?);
-        let loopback = Arc::new(Link::new(vec![sockets.loopback])?);
+        let loopback = Link::new(vec![sockets.loopback])?;
         let relay = Relay {
             link: link.clone(),
-            loopback: loopback.clone(),
+            near_end: Link::new(vec![sockets.near])?,
             listeners: Listeners::default(),
         };
         Ok(Self {
@@ -153,8 +153,8 @@ mod tests {
         pods.set_nonblocking(true).unwrap();
         queue.set_nonblocking(true).unwrap();
         let destination = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9);
-        let loopback = queue.try_clone().unwrap().into();
-        let sockets = Sockets { queues: vec![queue.into()], loopback };
+        let [loopback, near] = [(); 2].map(|()| queue.try_clone().unwrap().into());
+        let sockets = Sockets { queues: vec![queue.into()], loopback, near };
         let mut egress = Egress::open(sockets, "10.244.0.0/16".parse().unwrap()).unwrap();
         let flow = |port: u16| Flow {
             source: SocketAddrV4::new([10, 244, 0, 5].into(), port),

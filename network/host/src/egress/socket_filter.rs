@@ -23,6 +23,11 @@ pub const fn load_byte(offset: u32) -> sock_filter {
     statement(libc::BPF_LD | libc::BPF_B | libc::BPF_ABS, offset)
 }
 
+/// Loads a byte of the link's header, for any socket.
+pub const fn load_link_byte(offset: u32) -> sock_filter {
+    load_byte(libc::SKF_LL_OFF.cast_unsigned() + offset)
+}
+
 /// Loads a byte of what follows the IPv4 header at `ip`.
 pub const fn load_transport_byte(ip: u32, offset: u32) -> [sock_filter; 2] {
     [

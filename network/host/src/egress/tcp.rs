@@ -53,8 +53,7 @@ impl Connections {
         }
         let (wanted, superseded) = oneshot::channel();
         self.entries.insert(flow, Entry { sequence, wanted });
-        let request =
-            Request { flow, target, syn: syn.frame().to_vec(), reset, quote: syn.quote() };
+        let request = Request { flow, target, syn: syn.admitted(), reset, quote: syn.quote() };
         let relay = self.relay.clone();
         tokio::spawn(async move {
             relay.serve(request, superseded).await;
