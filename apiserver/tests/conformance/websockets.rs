@@ -66,7 +66,10 @@ async fn with_server(client: impl AsyncFnOnce(SocketAddr, &World)) {
 #[tokio::test]
 async fn a_watch_streams_over_a_websocket() {
     with_server(async |address: SocketAddr, world: &World| {
-        world.config_map("a", json!({})).await;
+        let initial = ["a", "also"];
+        for name in initial {
+            world.config_map(name, json!({})).await;
+        }
         let path = format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=30");
         let protocols = format!("{UPGRADE}Sec-WebSocket-Protocol: binary.k8s.io\r\n");
         let (head, mut connection) = Connection::get(address, &path, &protocols).await;
@@ -78,7 +81,9 @@ async fn a_watch_streams_over_a_websocket() {
         ] {
             assert!(head.contains(header), "{header} in {head}");
         }
-        assert_eq!(connection.event().await["object"]["metadata"]["name"], "a");
+        for name in initial {
+            assert_eq!(connection.event().await["object"]["metadata"]["name"], name);
+        }
         world.config_map("b", json!({})).await;
         let event = connection.event().await;
         assert_eq!(event["type"], "ADDED");
