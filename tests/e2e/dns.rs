@@ -73,7 +73,7 @@ fn with_k3ss_settings_names_follow_the_nodes() {
         "apiVersion": "v1", "kind": "Node", "metadata": {"name": "far"}, "status": {"addresses": addresses},
     });
     shell.ok(&format!("{kubectl} create -f - <<<'{node}'"));
-    resolves("@10.42.0.1 far", "192.0.2.77");
+    resolves("@10.43.0.10 far", "192.0.2.77");
     shell.ok(&format!("{kubectl} delete node far"));
     eventually("the name goes with its Node", || {
         let get = "-n kube-system get configmap coredns -o jsonpath={.data.NodeHosts}";

@@ -119,8 +119,8 @@ impl Case<'_> {
 /// Longhorn reads the kubelet's directory from the command line of a process called `kubelet` or `k3s`.
 fn undetected_kubelet(line: &str) -> Option<String> {
     says(line, "failed to get arg root-dir").then(|| {
-        "Longhorn needs csi.kubeletRootDir=/var/lib/kubelet in its chart, or that path in this container's variable \
-         KUBELET_ROOT_DIR"
+        "Longhorn needs csi.kubeletRootDir=/var/lib/kubelet; without its chart, put that path into this container's \
+         variable KUBELET_ROOT_DIR"
             .to_owned()
     })
 }
