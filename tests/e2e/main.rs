@@ -89,6 +89,7 @@ mod survival;
 mod test_clock;
 mod test_clusters;
 mod test_settings;
+mod traefik;
 mod undo;
 mod unserved;
 mod validation;

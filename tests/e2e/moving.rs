@@ -271,7 +271,8 @@ fn k3s_places_are_used_and_a_middleware_brings_traefik() {
     shell.ok("coracle image export coracle/hello:1 a.tar; mv a.tar k3s/agent/images/own");
     eventually("the archive is loaded", || !is_reported("a.tar"));
 
-    shell.ok(&format!("{kubectl} create ingress own --class coracle --rule /=web:80"));
+    let guard = "nginx.ingress.kubernetes.io/auth-url=http://login.test";
+    shell.ok(&format!("{kubectl} create ingress own --annotation {guard} --rule /=web:80"));
     let middleware =
         "---\n{apiVersion: traefik.containo.us/v1alpha1, kind: Middleware, metadata: {name: a}}";
     shell.ok(&format!("echo '{middleware}' | {kubectl} create -f -"));
@@ -296,6 +297,15 @@ fn k3s_places_are_used_and_a_middleware_brings_traefik() {
     shell.ok(&format!("{kubectl} delete ingressclass/traefik middlewares.traefik.containo.us/a"));
     eventually("the built-in Ingress is back", || is_open(80));
     eventually("the copy is gone", || !has(&shell, "middlewares.traefik.io/a"));
+    shell.ok("coracle down");
+    start(
+        &shell,
+        "--disable servicelb,traefik --k3s-dir k3s --runtime containers --node-name one --helm-job-image coracle/hello:1",
+    );
+    eventually("a disabled Traefik is removed", || {
+        !has(&shell, "-n kube-system helmchart/traefik")
+    });
+    assert!(has(&shell, "-n kube-system helmchart/traefik-crd"));
     shell.ok("coracle rm; test ! -L k3s/server/node-token");
 }
 

@@ -194,6 +194,7 @@ mod tests {
                 edge: wanted.contains('i').then(|| proxy::edge::Config {
                     has_ingresses: true,
                     has_gateways: false,
+                    own_flags: Vec::new(),
                     node: String::new(),
                     address: address.into(),
                     server_address: address.into(),

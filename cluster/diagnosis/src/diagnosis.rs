@@ -19,7 +19,7 @@ const MAX_UNDECIDED: usize = 10;
 const MAX_GUESSES: usize = 100;
 
 /// Among findings about one object, the first explains it. The rules for pods run before these.
-const RULES: [fn(&Context, &mut Vec<Finding>); 14] = [
+const RULES: [fn(&Context, &mut Vec<Finding>); 15] = [
     rules::claims::check,
     rules::shared_directories::check,
     rules::workloads::check,
@@ -34,6 +34,7 @@ const RULES: [fn(&Context, &mut Vec<Finding>); 14] = [
     network::requests::check,
     rules::custom::check,
     rules::releases::check,
+    network::shared_ports::check,
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -39,4 +39,5 @@ pub use kind::{Kind, Reference};
 pub use lines::age;
 pub use problem::{Commands, Guess, Offer, Problem, Rank, Unchecked, excerpt, roughly};
 pub use rules::network::gateways::further_gateway_classes;
+pub use rules::network::shared_ports::owner_of_ports;
 pub use state::{Evidence, State};

@@ -19,7 +19,7 @@ pub use self::controller::Controller;
 pub use self::definitions::{GROUP, define_for};
 pub use self::download::download;
 pub use self::image::JobImage;
-pub use self::packaged::{IngressLabels, Packaged};
+pub use self::packaged::Packaged;
 
 /// The user of the controller and of the server's helm. The history ties the writes of this name to their HelmChart.
 const USER: &str = "system:coracle:helm";

@@ -29,8 +29,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A webhook may refuse one status for ever, which must not hold up the others.
 const WITHDRAWAL_TRIES: u32 = 30;
-const NO_POOL: &str = "no load balancer gives this Service an address: start the cluster as root \
-    with --load-balancer-pool or --load-balancer-on-nodes, or install a load balancer; its node ports work without one";
+const NO_POOL: &str = "no load balancer gives this Service an address: a cluster with --isolated has one, also \
+    without root; as root, --load-balancer-pool or --load-balancer-on-nodes adds one; its node ports work without one";
 
 /// The built-in add-ons that this process runs.
 #[derive(Clone, Copy)]
@@ -110,8 +110,9 @@ async fn ingresses(
     loop {
         sleep(PASS_PAUSE).await;
         let mut faults = vec![];
+        let owner = crate::ingress::classes::owner(&classes);
         for object in ingresses.list() {
-            let message = unserved(&object, &classes, is_on);
+            let message = unserved(&object, &classes, &owner, is_on);
             faults.extend(message.map(|message| Fault { object, reason: "NoController", message }));
         }
         reminders.update(&faults);

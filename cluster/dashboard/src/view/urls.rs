@@ -112,7 +112,11 @@ pub fn locations(facts: &Facts, item: &Reference) -> Vec<Location> {
 fn of_ingress(facts: &Facts, ingress: &Value) -> Vec<Location> {
     let spec = &ingress["spec"];
     let class = facts.state.get(Kind::IngressClass, "", text(spec, "/ingressClassName"));
-    let is_built_in = class.is_none_or(|class| class["spec"]["controller"] == "coracle.io/ingress");
+    let owner = diagnosis::owner_of_ports(&facts.state);
+    let has_our_class =
+        class.is_none_or(|class| class["spec"]["controller"] == "coracle.io/ingress");
+    let is_built_in = has_our_class && !owner.is_traefik()
+        || owner.takes(namespace(ingress), text(ingress, "/metadata/name"));
     let location = |host: Option<&str>, path: &str| {
         let mut secured = elements(&spec["tls"])
             .iter()

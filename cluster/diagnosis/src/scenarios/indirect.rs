@@ -193,3 +193,30 @@ fn a_refusal_ends_when_another_controller_has_the_class() {
         mentions(&shop, "too long", is_refused);
     }
 }
+
+#[test]
+fn nothing_is_lost_to_traefik_without_a_word() {
+    let conflict = json!({"need": "--acme", "obstacle": "hostNetwork", "owner": "Held"});
+    let shared = |field: &str, value: &str| json!({"owner": "Shared", field: [value]});
+    let mut with_defaults = shared("defaults", "TLSStore a/default");
+    with_defaults["ingresses"] = json!(["shop/shop"]);
+    let guard = json!({"nginx.ingress.kubernetes.io/auth-url": "http://login"});
+    for (decided, annotations, words) in [
+        (json!(null), json!({}), None),
+        (json!(null), guard, Some("Traefik serves it without")),
+        (conflict, json!({}), Some("hostNetwork rules out the built-in proxy for --acme")),
+        (shared("contested", "shop.test"), json!({}), Some("serves shop.test")),
+        (with_defaults, json!({}), Some("TLSStore a/default has no effect")),
+    ] {
+        let metadata = json!({
+            "labels": {http_ports::REPLACES: "true"},
+            "annotations": {http_ports::ANNOTATION: decided.to_string()},
+        });
+        let class = json!({"metadata": metadata, "spec": {"controller": "traefik.io/a"}});
+        let shop = shop()
+            .with(Kind::IngressClass, "traefik", class)
+            .spec(Kind::Ingress, "shop", json!({"ingressClassName": "traefik"}))
+            .with(Kind::Ingress, "shop", json!({"metadata": {"annotations": annotations}}));
+        mentions(&shop, words.unwrap_or_default(), words.is_some());
+    }
+}

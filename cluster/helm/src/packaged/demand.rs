@@ -1,7 +1,7 @@
 //! The objects that ask for Traefik, and those that stand in its way.
 
 use client::built_in::NAMESPACE;
-use objects::fields::{entry, map, text};
+use objects::fields::{entry, map};
 use serde_json::{Value, json};
 
 use super::charts::{PACKAGED, TRAEFIK_DEFINITIONS};
@@ -20,8 +20,6 @@ pub const KINDS: [&str; 10] = [
     "TLSStore",
     "TraefikService",
 ];
-/// Parts of the names of ingress-nginx's annotations with which the built-in Ingress keeps clients out.
-const GUARDS: [&str; 5] = ["auth-", "limit-", "modsecurity", "snippet", "source-range"];
 
 pub fn plural(kind: &str) -> String {
     format!("{}s", kind.to_lowercase())
@@ -58,23 +56,14 @@ pub fn is_placeholder(definition: &Value) -> bool {
         && definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"].is_null()
 }
 
-/// True for an Ingress that Traefik would not serve, or would serve without its annotations. Of one that was written
-/// for Traefik, only the guards count.
-pub fn needs_built_in(ingress: &Value, classes: &[Value]) -> bool {
+/// The annotation with which an Ingress keeps clients out, if Traefik would serve that Ingress without it.
+pub fn ignored_guard(ingress: &Value) -> Option<&str> {
     let annotated = entry(ingress, "metadata.annotations", "kubernetes.io/ingress.class");
-    let named = ingress["spec"]["ingressClassName"].as_str().or(annotated);
-    let class = named.unwrap_or("traefik");
-    if class != "traefik" {
-        let found = classes.iter().find(|one| text(one, "metadata.name") == class);
-        return found.map_or(["coracle", "nginx"].contains(&class), |one| {
-            text(one, "spec.controller").starts_with("coracle.")
-        });
-    }
-    let keys = || map(ingress, "metadata.annotations").into_iter().flatten().map(|(key, _)| key);
-    let is_for_traefik = named.is_some() || keys().any(|key| key.starts_with("traefik."));
-    keys()
-        .filter_map(|key| key.strip_prefix("nginx.ingress.kubernetes.io/"))
-        .any(|name| !is_for_traefik || GUARDS.iter().any(|guard| name.contains(guard)))
+    let class = ingress["spec"]["ingressClassName"].as_str().or(annotated);
+    let mut annotations = map(ingress, "metadata.annotations")?.iter();
+    let guard = annotations
+        .find(|(key, value)| http_ports::is_guard(key, value.as_str().unwrap_or_default()));
+    guard.filter(|_| class.is_none_or(|class| class == "traefik")).map(|(key, _)| key.as_str())
 }
 
 #[cfg(test)]
@@ -90,22 +79,16 @@ mod tests {
     }
 
     #[test]
-    fn a_guard_or_a_class_of_the_built_in_ingress_keeps_traefik_away() {
-        let classes = [("own", "coracle.io/ingress"), ("kong", "konghq.com/kong")]
-            .map(|(name, controller)| json!({"metadata": {"name": name}, "spec": {"controller": controller}}));
+    fn only_a_guard_that_traefik_would_ignore_keeps_it_away() {
         for (class, annotation, expected) in [
-            (None, "rewrite-target", true),
-            (Some("traefik"), "rewrite-target", false),
-            (Some("traefik"), "server-snippet", true),
+            (None, "rewrite-target", false),
             (None, "auth-secret", true),
             (Some("traefik"), "whitelist-source-range", true),
-            (Some("nginx"), "rewrite-target", true),
-            (Some("own"), "rewrite-target", true),
-            (Some("kong"), "auth-secret", false),
+            (Some("nginx"), "auth-secret", false),
         ] {
             let key = format!("nginx.ingress.kubernetes.io/{annotation}");
             let ingress = json!({"metadata": {"annotations": {key: "x"}}, "spec": {"ingressClassName": class}});
-            assert_eq!(needs_built_in(&ingress, &classes), expected, "{ingress}");
+            assert_eq!(ignored_guard(&ingress).is_some(), expected, "{ingress}");
         }
     }
 }

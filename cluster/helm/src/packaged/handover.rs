@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
+use http_ports::{ANNOTATION, AWAITS, Owner, REPLACES};
 use kube::Client;
 use kubelet_lite::rest::{self, PatchKind};
 use objects::fields::{entry, flag, items, text};
@@ -16,24 +17,14 @@ const CLASSES: &str = "/apis/networking.k8s.io/v1/ingressclasses";
 /// Time for a Service to get the nodes' addresses. A slower one is found by the next attempt.
 const ADDRESS_PAUSE: Duration = Duration::from_secs(1);
 
-/// The labels of Traefik's objects that the built-in Ingress reads.
-#[derive(Clone, Copy)]
-pub struct IngressLabels {
-    /// The built-in Ingress serves Traefik's class.
-    pub awaits: &'static str,
-    /// The built-in Ingress gives way.
-    pub replaces: &'static str,
-}
-
 pub struct Handover<'a> {
     pub client: &'a Client,
-    pub labels: IngressLabels,
 }
 
 impl Handover<'_> {
     pub async fn is_done(&self) -> kube::Result<bool> {
         let all = [self.list(SERVICES).await?, self.list(CLASSES).await?].concat();
-        Ok(!all.is_empty() && all.iter().all(|object| self.is_marked(object)))
+        Ok(!all.is_empty() && all.iter().all(is_marked))
     }
 
     /// Fails while Traefik cannot take requests.
@@ -49,34 +40,39 @@ impl Handover<'_> {
         );
         self.mark(SERVICES).await?;
         tokio::time::sleep(ADDRESS_PAUSE).await;
+        // A Traefik that is held back gets no address, and `coracle status` tells why.
+        let is_held = self.list(CLASSES).await?.iter().any(|class| {
+            let decided = entry(class, "metadata.annotations", ANNOTATION);
+            matches!(Owner::from_annotation(decided), Owner::Held(_))
+        });
         ensure!(
-            !self.list(SERVICES).await?.iter().any(lacks_address),
+            is_held || !self.list(SERVICES).await?.iter().any(lacks_address),
             "Traefik takes over once its load balancer has an address; see `kubectl -n kube-system describe service traefik`"
         );
         Ok(self.mark(CLASSES).await?)
     }
 
     async fn list(&self, path: &str) -> kube::Result<Vec<Value>> {
-        let selected = format!("{path}?labelSelector={}", self.labels.awaits);
+        let selected = format!("{path}?labelSelector={AWAITS}");
         let list: Value = rest::get(self.client, &selected).await?;
         Ok(items(&list, "items").to_vec())
     }
 
-    fn is_marked(&self, object: &Value) -> bool {
-        entry(object, "metadata.labels", self.labels.replaces).is_some()
-    }
-
     /// An upgrade by helm keeps a label that is not the chart's.
     async fn mark(&self, path: &str) -> kube::Result<()> {
-        let change = json!({"metadata": {"labels": {self.labels.replaces: "true"}}});
+        let change = json!({"metadata": {"labels": {REPLACES: "true"}}});
         for object in self.list(path).await? {
-            if !self.is_marked(&object) {
+            if !is_marked(&object) {
                 let path = format!("{path}/{}", text(&object, "metadata.name"));
                 rest::patch::<Value>(self.client, &path, PatchKind::Merge, &change).await?;
             }
         }
         Ok(())
     }
+}
+
+fn is_marked(object: &Value) -> bool {
+    entry(object, "metadata.labels", REPLACES).is_some()
 }
 
 fn is_ready(pod: &Value) -> bool {

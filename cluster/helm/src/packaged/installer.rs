@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::bail;
 use base::task::BoxFuture;
 use client::built_in::NAMESPACE;
 use client::{Cache, cache};
+use http_ports::{AWAITS, REPLACES};
 use kube::Client;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams, Request};
 use kubelet_lite::rest;
@@ -26,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use super::charts::{self, METRICS_SERVER, PACKAGED, TRAEFIK};
 use super::demand::{self, KINDS, TRAEFIK_GROUP, VERSION};
 use super::former_group::{self, FORMER_GROUP};
-use super::handover::{Handover, IngressLabels};
+use super::handover::Handover;
 use crate::definitions::{CONFIGS, GROUP};
 use crate::release::path;
 
@@ -44,27 +45,31 @@ const BUILT_IN: &str = "Ingresses are built in, so there is no Deployment traefi
 const LEFT_OVER: &str = "Traefik stays from an earlier start; `kubectl -n kube-system delete helmchart traefik` removes it";
 const PLACEHOLDERS: &str = "Traefik's kinds stay defined from an earlier start, without schemas; before you install your \
     own Traefik, `kubectl delete crd -l coracle.io/packaged` removes them with all their objects";
-const INSIST: &str = "to install Traefik all the same, restart with --k3s-parts traefik";
+const REMOVED: &str =
+    "Traefik is disabled, so its HelmChart is deleted; its kinds and their objects stay";
 
 #[derive(Clone)]
 pub struct Packaged {
     k3s: K3sServer,
     awaits_demand: bool,
-    has_gateways: bool,
-    labels: IngressLabels,
+    /// True with k3s's `disable: traefik`.
+    is_disabled: bool,
     /// The registry of Traefik's image; empty for Docker Hub.
     registry: String,
 }
 
 impl Packaged {
-    pub fn from_settings(settings: &Settings, labels: IngressLabels) -> anyhow::Result<Self> {
+    pub fn from_settings(settings: &Settings) -> anyhow::Result<Self> {
         let k3s: K3sServer = settings.record.values.part()?;
         let awaits_demand = k3s.has(K3sPart::TraefikOnDemand)
             && !k3s.has(K3sPart::Traefik)
             && settings.services.ingress
             && settings.preload.helm_charts;
         let registry = settings.preload.system_registry.clone().unwrap_or_default();
-        Ok(Self { k3s, awaits_demand, has_gateways: settings.services.gateway, labels, registry })
+        let is_disabled = settings.preload.skip_manifest.iter().any(|name| name == TRAEFIK)
+            && !awaits_demand
+            && !k3s.has(K3sPart::Traefik);
+        Ok(Self { k3s, awaits_demand, is_disabled, registry })
     }
 
     /// True if a flag asks for a chart, which then needs the controller.
@@ -86,6 +91,7 @@ impl Packaged {
             let wants_traefik = self.awaits_demand || self.k3s.has(K3sPart::Traefik);
             let wants_metrics = self.k3s.has(K3sPart::MetricsServer);
             let note = match rest::optional::<Value>(&client, &path(NAMESPACE, TRAEFIK)).await {
+                Ok(Some(chart)) if is_packaged(&chart) && self.is_disabled => Some(REMOVED),
                 Ok(Some(chart)) if is_packaged(&chart) && !wants_traefik => Some(LEFT_OVER),
                 Ok(None) if self.awaits_demand && !self.k3s.has(K3sPart::TraefikIfAvailable) => {
                     Some(BUILT_IN)
@@ -95,7 +101,8 @@ impl Packaged {
                 }
                 _ => None,
             };
-            if wants_traefik || wants_metrics || self.k3s.has(K3sPart::Runtimes) {
+            if wants_traefik || wants_metrics || self.is_disabled || self.k3s.has(K3sPart::Runtimes)
+            {
                 let defined = CancellationToken::new();
                 let installer = Installer {
                     packaged: self,
@@ -220,6 +227,17 @@ impl Installer {
         if *awaits_demand || k3s.has(K3sPart::Traefik) {
             self.install_traefik().await?;
             self.hand_over().await?;
+        } else if self.packaged.is_disabled {
+            self.remove_traefik().await?;
+        }
+        Ok(())
+    }
+
+    /// The chart of its kinds stays, because their removal would delete the user's routes.
+    async fn remove_traefik(&self) -> kube::Result<()> {
+        let path = path(NAMESPACE, TRAEFIK);
+        if self.get(&path).await?.is_some_and(|chart| is_packaged(&chart)) {
+            rest::delete(&self.client, &path, &json!({})).await?;
         }
         Ok(())
     }
@@ -251,9 +269,9 @@ impl Installer {
     }
 
     async fn create_traefik(&self, kinds: &[&'static str]) -> anyhow::Result<()> {
-        let Packaged { k3s, awaits_demand, labels, registry, .. } = &self.packaged;
+        let Packaged { k3s, awaits_demand, registry, .. } = &self.packaged;
         if *awaits_demand {
-            self.check_takeover().await?;
+            self.check_guards().await?;
         }
         let folder = k3s.directory.at(CHARTS);
         let mut definitions = charts::traefik_definitions(folder.as_deref());
@@ -262,7 +280,7 @@ impl Installer {
         if kinds.len() == KINDS.len() && self.get(&gateways).await?.is_none() {
             definitions["spec"]["takeOwnership"] = true.into();
         }
-        let label = if *awaits_demand { labels.awaits } else { labels.replaces };
+        let label = if *awaits_demand { AWAITS } else { REPLACES };
         let mut traefik = charts::traefik(folder.as_deref(), label, registry);
         charts::fetch_archive(&mut definitions).await?;
         charts::fetch_archive(&mut traefik).await?;
@@ -272,26 +290,16 @@ impl Installer {
 
     /// Ends the wait of a Traefik that was installed on demand.
     async fn hand_over(&self) -> anyhow::Result<()> {
-        let labels = self.packaged.labels;
-        let handover = Handover { client: &self.client, labels };
+        let handover = Handover { client: &self.client };
         let chart = self.get(&path(NAMESPACE, TRAEFIK)).await?.unwrap_or_default();
-        if !text(&chart, "spec.valuesContent").contains(labels.awaits) || handover.is_done().await?
-        {
+        if !text(&chart, "spec.valuesContent").contains(AWAITS) || handover.is_done().await? {
             return Ok(());
-        }
-        // Ingresses may have come since the installation.
-        if self.packaged.awaits_demand {
-            self.check_takeover().await?;
         }
         handover.perform().await
     }
 
     async fn get(&self, path: &str) -> kube::Result<Option<Value>> {
         rest::optional(&self.client, path).await
-    }
-
-    async fn list(&self, plural: &str) -> kube::Result<Value> {
-        rest::get(&self.client, &format!("{NETWORKING}/{plural}")).await
     }
 
     /// True also for a Traefik that the user has installed.
@@ -367,21 +375,19 @@ impl Installer {
         }
     }
 
-    /// Refuses if the ports of the built-in Ingress cannot go to Traefik without harm.
-    async fn check_takeover(&self) -> anyhow::Result<()> {
-        ensure!(
-            !self.packaged.has_gateways,
-            "Traefik is configured, but would take the ports of --gateway; {INSIST}, and without that flag"
-        );
-        let classes = self.list("ingressclasses").await?;
-        for ingress in items(&self.list("ingresses").await?, "items") {
-            ensure!(
-                !demand::needs_built_in(ingress, items(&classes, "items")),
-                "Traefik is configured, but the Ingress {}/{} has a class or an annotation that only the built-in \
-                 Ingress honours; change it, or {INSIST}",
-                text(ingress, "metadata.namespace"),
-                text(ingress, "metadata.name")
-            );
+    /// Refuses while Traefik would open a guarded Ingress. It serves its class at the agents and at its node ports, whoever
+    /// has the servers' ports.
+    async fn check_guards(&self) -> anyhow::Result<()> {
+        let ingresses: Value = rest::get(&self.client, &format!("{NETWORKING}/ingresses")).await?;
+        for ingress in items(&ingresses, "items") {
+            if let Some(guard) = demand::ignored_guard(ingress) {
+                bail!(
+                    "Traefik is configured, but would serve the Ingress {}/{} without its {guard}; set its \
+                     spec.ingressClassName to nginx, which the built-in proxy serves beside Traefik",
+                    text(ingress, "metadata.namespace"),
+                    text(ingress, "metadata.name")
+                );
+            }
         }
         Ok(())
     }

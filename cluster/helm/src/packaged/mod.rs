@@ -10,6 +10,5 @@ mod handover;
 mod installer;
 mod renamed;
 
-pub use self::handover::IngressLabels;
 pub use self::installer::Packaged;
 pub(crate) use self::renamed::renamed_values;

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use http_ports::Owner;
 use local::choice::{ClusterChoice, Intent, LocalCluster};
 use local::exit::Usage;
 use local::output::printable;
@@ -12,6 +13,7 @@ use run_process::built_in::{EDGE, KINDS};
 use run_process::endpoint;
 
 use super::log_source::Source;
+use super::objects;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The main parts that have no pod.
@@ -37,6 +39,15 @@ pub struct LogsArguments {
 
 pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     let cluster = arguments.choice.existing(Intent::Use)?;
+    let is_of_proxy =
+        arguments.part.as_deref().is_some_and(|name| [EDGE.part, EDGE.name].contains(&name));
+    let owner = if is_of_proxy { owner_of_ports(&cluster) } else { Owner::BuiltIn };
+    if owner != Owner::BuiltIn {
+        eprintln!(
+            "note: the ports 80 and 443 belong to {}; `kubectl -n kube-system logs deployment/traefik` prints Traefik's log",
+            printable(&owner.to_string())
+        );
+    }
     let part =
         arguments.part.as_deref().map(|name| part(name, &part_names(&cluster))).transpose()?;
     let own_log =
@@ -69,10 +80,22 @@ pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     if arguments.follow {
         return follow(&cluster, &mut source, &mut print);
     }
-    if is_silent {
+    if is_silent && !owner.is_traefik() {
         eprintln!("note: there are no such lines; a cluster with --log-level debug writes more");
     }
     Ok(())
+}
+
+/// A cluster that does not answer has its log all the same.
+fn owner_of_ports(cluster: &LocalCluster) -> Owner {
+    let mut classes = Vec::new();
+    let listed = objects::connect(&cluster.data_dir).and_then(|api| {
+        objects::each(&api, &diagnosis::Kind::IngressClass.path(None), &mut |class| {
+            classes.push(class);
+            true
+        })
+    });
+    listed.map_or(Owner::BuiltIn, |()| Owner::from_classes(&classes))
 }
 
 pub(super) fn tail(

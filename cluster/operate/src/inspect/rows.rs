@@ -94,9 +94,12 @@ fn counter(counts: &mut PodCounts, health: Health) -> &mut usize {
 
 /// Completes the addresses that this machine reaches.
 pub fn add_addresses(report: &mut Report, state: &State, path: &Path) {
-    let mut classes = state.all(Kind::IngressClass);
-    if classes.any(|class| class["metadata"]["labels"]["coracle.io/replaces-ingress"].is_string()) {
+    let owner = diagnosis::owner_of_ports(state);
+    if owner.is_traefik() {
         report.addresses.retain(|address| address.name != "Ingress");
+    }
+    if owner != http_ports::Owner::BuiltIn {
+        report.addresses.push(Address::new("HTTP ports", excerpt(&owner.to_string())));
     }
     let Some(host) = node_port_host(report, path) else { return };
     for service in state.all(Kind::Service) {

@@ -3,15 +3,19 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use anyhow::Context;
 use network::handover::Sockets;
+use proxy::edge::{HTTP, HTTPS, NodePort};
 use run_process::supervisor::{Stage, Supervisor};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::ingress_ports::{listen, local_address};
 
-/// Pause between attempts at a port that Traefik's pod may still have.
-const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// Pause between attempts at a port that Traefik's pod or its Service may still have.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// Attempts for each warning.
+const QUIET_ATTEMPTS: u32 = 120;
 
 #[derive(Clone)]
 struct Release {
@@ -37,13 +41,18 @@ pub fn start(stage: &Stage, client: kube::Client, listeners: watch::Sender<Socke
 impl Release {
     async fn run(self, stop: CancellationToken) {
         let successor = proxy::Successor::watch(&self.client, &stop);
+        let mut attempts = 0_u32;
         loop {
             let before = self.listeners.borrow().len();
             let is_replaced = successor.has_taken_over().await;
             if is_replaced {
-                self.listeners.send_replace(Sockets::new());
-            } else {
-                self.open().await;
+                let names = [HTTP, HTTPS].map(NodePort::socket_name);
+                self.listeners.send_modify(|all| all.retain(|name, _| !names.contains(name)));
+            } else if let Err(error) = self.open().await {
+                attempts += 1;
+                if attempts.is_multiple_of(QUIET_ATTEMPTS) {
+                    tracing::warn!("{error:#}");
+                }
             }
             let open = self.listeners.borrow().len();
             if open != before {
@@ -58,17 +67,18 @@ impl Release {
         }
     }
 
-    async fn open(&self) {
+    /// Opens all missing ports or none, because each change restarts the data plane.
+    async fn open(&self) -> anyhow::Result<()> {
+        let mut opened = Sockets::new();
         for (name, address) in &self.addresses {
-            if self.listeners.borrow().contains_key(name) {
-                continue;
-            }
-            match listen(address.ip(), address.port()).await {
-                Ok((socket, _)) => {
-                    self.listeners.send_modify(|all| _ = all.insert(name.clone(), socket))
-                }
-                Err(error) => tracing::warn!(%error, "the built-in Ingress waits for {address}"),
+            if !self.listeners.borrow().contains_key(name) {
+                let bound = listen(address.ip(), address.port()).await;
+                let (socket, _) =
+                    bound.with_context(|| format!("the built-in Ingress waits for {address}"))?;
+                opened.insert(name.clone(), socket);
             }
         }
+        self.listeners.send_modify(|all| all.extend(opened));
+        Ok(())
     }
 }

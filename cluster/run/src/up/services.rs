@@ -32,6 +32,7 @@ use crate::node::services::{Ways, add_route, embedding};
 
 /// The user of all that kube-proxy's role does not allow.
 const CONTROLLER: &str = User::Ingress.name();
+const PORTS_USER: &str = "system:coracle:http-ports";
 const NO_BALANCER_ON_NODES: &str = "--load-balancer-on-nodes has no effect in this copy, whose node has the address \
     of its original; give it other addresses with --load-balancer-pool";
 const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
@@ -51,8 +52,10 @@ pub struct Services {
     /// False for an API alone, where tests of controllers expect no events but their own.
     has_nodes: bool,
     is_server: bool,
-    /// True if k3s's Traefik may take the place of all that listens at the ports of Ingresses.
+    /// True if k3s's Traefik may take the ports of Ingresses.
     is_replaceable: bool,
+    /// The flags that keep it from doing so.
+    own_flags: Vec<String>,
     /// True for a copy that has its node ports at its bridge alone.
     confines_node_ports: bool,
     /// The note of a copy, if it turns out to run containers.
@@ -119,8 +122,8 @@ impl Services {
             legacy,
             embedding: None,
             has_nodes: all.runtime != kubelet_lite::RuntimeKind::None,
-            is_replaceable: all.record.values.part::<K3sServer>()?.is_used()
-                && !all.services.gateway,
+            is_replaceable: all.record.values.part::<K3sServer>()?.is_used(),
+            own_flags: all.flags_of_proxy(),
             is_server: all.host.is_server,
             tasks,
             notes,
@@ -279,12 +282,27 @@ impl Services {
                 is_standby: self.options.ingress_standby,
                 status_addresses: self.options.ingress_status_address.clone(),
                 intake: self.options.intake.config(&self.runtime_dir),
+                own_flags: self.own_flags.clone(),
             };
             super::ingress_metrics::start(tasks, exposure, &cluster.board, &config);
             (config, tokio::sync::watch::Sender::new(ports.sockets))
         });
         if let Some((config, _)) = &edge {
             super::https::start(tasks, cluster, config, self.acme.take());
+        }
+        if self.is_replaceable {
+            let server = proxy::ports::Server {
+                node: cluster.name.clone(),
+                proxy: edge.as_ref().map(|(config, _)| config.clone()),
+                has_balancer_on_nodes: self.options.load_balancer_on_nodes,
+            };
+            let admin = (cluster.connector)(Identity::new(
+                PORTS_USER,
+                &["system:masters", "system:authenticated"],
+            ));
+            tasks.part("ingress-ports", (admin, server), |(client, server), stop| {
+                proxy::ports::keep(client, server, stop)
+            });
         }
         let replaceable =
             edge.as_ref().filter(|_| self.is_replaceable).map(|(_, sockets)| sockets.clone());

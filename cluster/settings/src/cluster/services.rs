@@ -11,6 +11,7 @@ use proxy::load_balancer;
 use super::Settings;
 use crate::declaration::Declared;
 use crate::kinds::Input;
+use crate::{Key, Values, key};
 
 /// With the sockets of Gateways, so many ports fit into the message to a data plane.
 const MAX_FURTHER_PORTS: usize = 32;
@@ -122,6 +123,12 @@ impl ServiceOptions {
 }
 
 impl Settings {
+    /// The flags that were given and that only the built-in proxy carries out. They are those that require `--ingress`
+    /// or its group, so a new one is among them by its declaration.
+    pub fn flags_of_proxy(&self) -> Vec<String> {
+        flags_of_proxy(&self.record.values)
+    }
+
     /// Apart from [`Self::check`], because a start first takes the range of cluster IPs from its data directory.
     pub fn check_services(&self) -> Result<(), Usage> {
         let services = &self.services;
@@ -141,5 +148,28 @@ impl Settings {
             return Ok(());
         };
         Err(Usage(fault.to_owned()))
+    }
+}
+
+fn flags_of_proxy(values: &Values) -> Vec<String> {
+    let Some(ingress) = key!("ingress").declaration() else { return Vec::new() };
+    let needs_proxy = |key: &Key| {
+        key.declaration()
+            .is_some_and(|setting| setting.requirements().any(|id| ingress.satisfies(id)))
+    };
+    values.names().filter(needs_proxy).map(|key| format!("--{key}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_flags_of_the_proxy_follow_from_their_declarations() {
+        let mut values = Values::default();
+        crate::keys!["ingress", "gateway", "no-proxy", "ingress-buffer-uploads", "acme"]
+            .into_iter()
+            .for_each(|key| values.switch_on(key));
+        assert_eq!(flags_of_proxy(&values), ["--acme", "--ingress-buffer-uploads"]);
     }
 }

@@ -8,6 +8,7 @@ use super::config::Config;
 use super::destination::is_routable;
 use super::inputs::Objects;
 use super::keys::Keys;
+use super::passage::Passage;
 use super::table::Table;
 use crate::gateway::build::Report;
 use crate::https::local;
@@ -75,12 +76,17 @@ impl Builder {
             Some(gateways) => gateway::build::build(&mut pass, gateways, of_routes),
             None => Default::default(),
         };
+        let passage = Passage::build(&mut pass);
         let backends = pass.finder.finish();
         let challenges = pass.supply.challenges();
         let demands = pass.supply.demands;
         self.keys.end_pass();
-        let table =
-            Table { ingresses: config.has_ingresses.then_some(ingresses), ports, challenges };
+        let table = Table {
+            ingresses: config.has_ingresses.then_some(ingresses),
+            ports,
+            challenges,
+            passage,
+        };
         Built { table, backends, faults, report, demands }
     }
 }

@@ -33,6 +33,9 @@ pub struct Config {
     pub status_addresses: Vec<IpAddr>,
     #[serde(default)]
     pub intake: super::Intake,
+    /// The flags of the server that only this proxy carries out, apart from those of Gateways.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub own_flags: Vec<String>,
 }
 
 /// A port that the node has open.
@@ -63,6 +66,11 @@ impl Config {
     /// For the pod that stands for the proxy, where `explain` finds it.
     pub fn annotation(&self) -> (&'static str, String) {
         (ANNOTATION, serde_json::to_string(self).unwrap_or_default())
+    }
+
+    /// Reads [`Self::annotation`].
+    pub(crate) fn from_pod(pod: &client::light::Pod) -> Option<Self> {
+        serde_json::from_str(pod.metadata.annotations.as_ref()?.get(ANNOTATION)?).ok()
     }
 
     pub(crate) fn has(&self, address: IpAddr) -> bool {

@@ -224,6 +224,10 @@ fn greet(forwarder: &Arc<Forwarder>, door: &Door, name: &str) -> Option<Named> {
             let relay = relay::for_ingress(forwarder.clone(), door.clone(), name, rule.clone());
             return Some(Named::Passthrough(relay));
         }
+        Greeter::Traefik(backend) => {
+            let relay = relay::for_traefik(forwarder.clone(), door.clone(), name, backend.clone());
+            return Some(Named::Passthrough(relay));
+        }
         Greeter::Gateway(listener) => listener,
     };
     let relay = || {

@@ -18,12 +18,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::backend::Backend;
 use super::build::{Builder, Built};
-use super::config::{ANNOTATION, Config, HTTP, HTTPS};
+use super::config::{Config, HTTP, HTTPS};
 use super::inputs::{Inputs, Objects};
 use super::table::{Found, Greeter};
 use super::visit::{Door, Visit};
 use crate::gateway::explain as of_gateways;
 use crate::gateway::ports::{Family, Mode};
+use crate::ingress::classes::{is_displaced, is_of_traefik};
 use crate::ingress::{self, Ingress};
 use crate::load_balancer::SUBSTITUTE_OFFSETS;
 
@@ -116,9 +117,14 @@ async fn trace_request(
         objects: &objects,
     };
     let door = door(&inquiry);
-    let first = door.as_ref().map_or_else(|| closed(&inquiry), |door| way(&inquiry, door));
+    let first = match &door {
+        _ if is_for_traefik(&inquiry, door.as_ref()) => through_traefik(&inquiry, &inputs),
+        Some(door) => way(&inquiry, door),
+        None => closed(&inquiry),
+    };
+    faults.extend(objects.owner.problem());
     faults.extend(of_gateways::faults(&inquiry, door.as_ref(), first.works));
-    let unserved = inputs.unserved_ingresses(config.has_ingresses);
+    let unserved = inputs.unserved_ingresses(&objects.owner, config.has_ingresses);
     let of_ingresses = built.faults.iter().map(|it| (&it.object, &it.message));
     let of_ingresses = of_ingresses.chain(unserved.iter().map(|(ingress, why)| (ingress, why)));
     let of_ingresses = of_ingresses.filter(|(ingress, _)| names(ingress, &asked.host.name));
@@ -139,13 +145,10 @@ async fn config_of_node(
         ListParams::default(),
     );
     let pods = pods.list(&ours.labels("k8s-app=coracle-ingress")).await?;
-    let read = |pod: &Pod| {
-        serde_json::from_str::<Config>(pod.metadata.annotations.as_ref()?.get(ANNOTATION)?).ok()
-    };
     let lacks_port = |it: &Config| it.ports.iter().all(|own| own.bound != port);
     let found = pods
         .iter()
-        .filter_map(read)
+        .filter_map(Config::from_pod)
         .min_by_key(|it| (!address.is_some_and(|own| it.has(own)), lacks_port(it)));
     Ok(found.unwrap_or(Config {
         has_ingresses: false,
@@ -160,6 +163,7 @@ async fn config_of_node(
         status_addresses: Vec::new(),
         gateway_classes: Vec::new(),
         intake: Default::default(),
+        own_flags: Vec::new(),
     }))
 }
 
@@ -180,7 +184,49 @@ fn door(inquiry: &Inquiry<'_>) -> Option<Door> {
         .or_else(|| of_gateways::door_behind_name(inquiry))
 }
 
-fn closed(Inquiry { config, address, port, .. }: &Inquiry<'_>) -> Way {
+fn is_for_traefik(
+    Inquiry { asked, port, built, objects, .. }: &Inquiry<'_>,
+    door: Option<&Door>,
+) -> bool {
+    if objects.owner.is_traefik() {
+        door.map_or([HTTP, HTTPS].contains(port), Door::is_for_ingresses)
+    } else {
+        door.is_some_and(|door| built.table.traefik_for(door, &asked.host.name).is_some())
+    }
+}
+
+/// Traefik's own routes are not traced, so the way fails only for a reason that is known here.
+fn through_traefik(Inquiry { asked, objects, .. }: &Inquiry<'_>, inputs: &Inputs) -> Way {
+    let owner = &objects.owner;
+    let mut steps = vec![format!("the ports 80 and 443 belong to {owner}")];
+    let mut named = inputs.foreign_ingresses(owner);
+    named.retain(|ingress| names(ingress, &asked.host.name));
+    let served = named.iter().filter(|ingress| is_of_traefik(ingress, &inputs.classes));
+    steps.extend(served.map(|it| {
+        format!("Ingress {} has this host, and Traefik serves it", ObjectKey::of(&**it))
+    }));
+    let works = steps.len() > 1 || !named.iter().any(|it| is_displaced(it, &inputs.classes, owner));
+    steps.push(
+        "Traefik's rules are not traced; see `kubectl -n kube-system logs deployment/traefik`"
+            .to_owned(),
+    );
+    Way { steps, works }
+}
+
+fn closed(Inquiry { config, address, port, objects, .. }: &Inquiry<'_>) -> Way {
+    let balancer = objects.sources.services.list().into_iter().find(|service| {
+        let published = service.status.published();
+        service.spec.ports.iter().any(|own| own.port == i32::from(*port))
+            && !crate::gateway::service::leads_to_gateway(&objects.sources, service)
+            && address.map_or(!published.is_empty(), |address| published.contains(&address))
+    });
+    if let Some(service) = balancer {
+        let key = ObjectKey::of(&*service);
+        return Way::failed(
+            Vec::new(),
+            format!("the Service {key} has port {port}, and its pods' rules are not traced"),
+        );
+    }
     let open = Vec::from_iter(config.ports.iter().map(|port| port.bound.to_string())).join(", ");
     let cause = match address.filter(|it| !config.has(*it)) {
         _ if open.is_empty() => {
@@ -245,6 +291,10 @@ fn way(inquiry: &Inquiry<'_>, door: &Door) -> Way {
         (Ok(Found::Ingress(rule)), _) => ingress::explain::way(&rule, asked),
         (Ok(Found::Root(url)), _) => {
             Way { steps: vec![format!("an Ingress's app-root redirects to {url}")], works: true }
+        }
+        (Ok(Found::Traefik(backend)), _) => {
+            let (line, works) = backend.describe();
+            Way { steps: vec![line], works }
         }
         (Ok(Found::Gateway(hit)), _) => of_gateways::way(inquiry, door, &hit.listener),
         (Err(_), Some(listener)) if !is_claimed => of_gateways::way(inquiry, door, listener),

@@ -227,6 +227,9 @@ impl Forwarder {
             Found::Root(url) => redirect(StatusCode::FOUND, &url),
             Found::Ingress(rule) => ingress::serve::serve(self, &rule, visit, call).await,
             Found::Gateway(hit) => gateway::serve::serve(self, &hit, &visit.door, call).await,
+            Found::Traefik(backend) => {
+                Box::pin(super::passage::serve(self, &backend, visit, call)).await
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use client::cache::Config as Selectors;
 use client::light::{ConfigMap, Secret};
 use client::{Cache, ObjectKey};
+use http_ports::Owner;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -13,7 +14,7 @@ use super::config::Config;
 use super::named::Named;
 use crate::gateway::grants::Grants;
 use crate::ingress::canary::canaries_last;
-use crate::ingress::classes::{is_ceded, is_ours};
+use crate::ingress::classes::{is_ceded, is_ours, owner};
 use crate::ingress::links::{CONFIG_MAPS, SECRETS, named_keys};
 use crate::ingress::{Ingress, IngressClass};
 use crate::sources::Sources;
@@ -22,7 +23,8 @@ use crate::{gateway, ingress, objects};
 pub struct Inputs {
     is_standby: bool,
     client: kube::Client,
-    ingresses: Option<(Cache<Ingress>, Cache<IngressClass>)>,
+    ingresses: Option<Cache<Ingress>>,
+    pub classes: Cache<IngressClass>,
     gateways: Option<gateway::caches::Caches>,
     secrets: Cache<Secret>,
     named_secrets: Named<Secret>,
@@ -35,6 +37,8 @@ pub struct Inputs {
 }
 
 pub struct Objects {
+    /// Of the node's ports for HTTP and HTTPS.
+    pub owner: Owner,
     /// Those of our classes, in the order in which they get their rules.
     pub ingresses: Vec<Arc<Ingress>>,
     /// The objects that the annotations of Ingresses name.
@@ -54,10 +58,8 @@ impl Inputs {
             (Arc::default(), Arc::default(), watch::Sender::default());
         let sources = Sources::start(client, Selectors::default(), &endpoints_changed, stop);
         objects::waking(sources.services.clone(), &wake);
-        let ingresses = config.has_ingresses.then(|| {
-            let classes = objects::watch(client, Selectors::default(), &wake, stop);
-            (objects::watch(client, Selectors::default(), &wake, stop), classes)
-        });
+        let ingresses =
+            config.has_ingresses.then(|| objects::watch(client, Selectors::default(), &wake, stop));
         let gateways = || {
             gateway::caches::Caches::start(
                 client,
@@ -71,6 +73,7 @@ impl Inputs {
             is_standby: config.is_standby,
             client: client.clone(),
             ingresses,
+            classes: objects::watch(client, Selectors::default(), &wake, stop),
             gateways: config.has_gateways.then(gateways),
             secrets: objects::watch(
                 client,
@@ -89,13 +92,14 @@ impl Inputs {
 
     /// Waits until the caches are filled.
     pub async fn read(&mut self) -> Objects {
-        tokio::join!(self.secrets.synced(), self.sources.synced());
+        tokio::join!(self.secrets.synced(), self.sources.synced(), self.classes.synced());
         self.sources.take_changed();
         let mut ingresses = Vec::new();
-        if let Some((all, classes)) = &self.ingresses {
-            tokio::join!(all.synced(), classes.synced());
+        let owner = owner(&self.classes);
+        if let Some(all) = &self.ingresses {
+            all.synced().await;
             ingresses = canaries_last(&objects::by_age(all));
-            ingresses.retain(|ingress| self.serves(ingress, classes));
+            ingresses.retain(|ingress| self.serves(ingress, &owner));
         }
         let named = named_keys(&ingresses, SECRETS);
         let named_secrets = self.named_secrets.follow(&self.client, named, &self.wake).await;
@@ -107,6 +111,7 @@ impl Inputs {
             None => None,
         };
         Objects {
+            owner,
             ingresses,
             named_secrets,
             named_config_maps,
@@ -116,14 +121,15 @@ impl Inputs {
         }
     }
 
-    fn serves(&self, ingress: &Ingress, classes: &Cache<IngressClass>) -> bool {
-        is_ours(ingress, classes) && !(self.is_standby && is_ceded(ingress, classes))
+    fn serves(&self, ingress: &Ingress, owner: &Owner) -> bool {
+        is_ours(ingress, &self.classes, owner)
+            && !(self.is_standby && is_ceded(ingress, &self.classes))
     }
 
     /// The Ingresses that this controller does not serve.
-    pub fn foreign_ingresses(&self) -> Vec<Arc<Ingress>> {
-        let Some((all, classes)) = &self.ingresses else { return Vec::new() };
-        all.list().into_iter().filter(|one| !self.serves(one, classes)).collect()
+    pub fn foreign_ingresses(&self, owner: &Owner) -> Vec<Arc<Ingress>> {
+        let all = self.ingresses.iter().flat_map(Cache::list);
+        all.filter(|one| !self.serves(one, owner)).collect()
     }
 
     /// True if the latest [`Self::read`] has returned earlier Gateways.
@@ -132,11 +138,10 @@ impl Inputs {
     }
 
     /// The Ingresses that nobody serves, with the reasons.
-    pub fn unserved_ingresses(&self, is_on: bool) -> Vec<(Arc<Ingress>, String)> {
-        let Some((all, classes)) = &self.ingresses else { return Vec::new() };
-
-        let with_reason =
-            |one: Arc<Ingress>| Some((one.clone(), ingress::unserved(&one, classes, is_on)?));
-        all.list().into_iter().filter_map(with_reason).collect()
+    pub fn unserved_ingresses(&self, owner: &Owner, is_on: bool) -> Vec<(Arc<Ingress>, String)> {
+        let with_reason = |one: Arc<Ingress>| {
+            Some((one.clone(), ingress::unserved(&one, &self.classes, owner, is_on)?))
+        };
+        self.ingresses.iter().flat_map(Cache::list).filter_map(with_reason).collect()
     }
 }

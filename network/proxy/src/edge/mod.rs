@@ -33,6 +33,7 @@ mod memo;
 mod memory_test;
 pub(crate) mod named;
 pub mod observe;
+mod passage;
 mod relay;
 mod run;
 pub(crate) mod table;

@@ -1,4 +1,4 @@
-//! The connections of TLSRoutes, TCPRoutes and Ingresses with `ssl-passthrough`, whose bytes are copied unread.
+//! The connections of TLSRoutes, TCPRoutes, Traefik and Ingresses with `ssl-passthrough`, whose bytes are copied unread.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -53,6 +53,15 @@ pub fn for_ingress(
     recorded(forwarder, door, server_name, move |relayed| relayed.serve_ingress(rule))
 }
 
+pub fn for_traefik(
+    forwarder: Arc<Forwarder>,
+    door: Door,
+    server_name: String,
+    backend: Arc<Backend>,
+) -> Relay {
+    recorded(forwarder, door, server_name, move |relayed| relayed.serve_traefik(backend))
+}
+
 fn recorded<F: Future<Output = Result<(), Refusal>> + Send + 'static>(
     forwarder: Arc<Forwarder>,
     door: Door,
@@ -105,6 +114,13 @@ impl Relayed {
         let way = rule.backend.way(Scheme::Http);
         let publisher = Some(&rule.ingress.namespace);
         self.copy(from, Order::new(publisher, &rule.backend, &way, rule.settings.timeouts)).await
+    }
+
+    async fn serve_traefik(self, backend: Arc<Backend>) -> Result<(), Refusal> {
+        let from = self.visit.origin(self.forwarder.origins.as_ref()).await.ok_or(DENIED)?;
+        self.record.set_client(self.client_address(from));
+        let way = backend.way(Scheme::Http);
+        self.copy(from, Order::granted(&backend, &way)).await
     }
 
     fn client_address(&self, from: SocketAddr) -> IpAddr {

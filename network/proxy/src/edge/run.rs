@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base::task::BoxFuture;
 use client::ObjectKey;
+use http_ports::Owner;
 use network::handover::Handover;
 use proxy_http::memory::Ledger;
 use proxy_http::spool::Spool;
@@ -24,6 +25,7 @@ use super::observe::Observer;
 use super::table::Table;
 use super::visit::Origins;
 use super::writes::{self, Write};
+use crate::ingress::classes::{is_displaced, is_of_traefik};
 use crate::ingress::status::Statuses;
 use crate::model::Locality;
 use crate::notices::Reported;
@@ -196,7 +198,8 @@ impl Controller {
         fronts: &[gateway::front::Front],
         statuses: &mut Statuses,
     ) -> Vec<Write> {
-        let (Objects { ingresses, sources, gateways, .. }, config) = (objects, &*self.config);
+        let (Objects { owner, ingresses, sources, gateways, .. }, config) =
+            (objects, &*self.config);
         let servers = sources.endpoints(&api_service(), &Locality::default());
         let servers = Vec::from_iter(servers.iter().map(|one| one.address.ip()));
         let mut writes = Vec::new();
@@ -213,8 +216,14 @@ impl Controller {
         }
         let given = &config.status_addresses;
         let now = std::time::Instant::now();
+        let classes = &self.inputs.classes;
         for one in ingresses {
-            let addresses = if given.is_empty() {
+            let published = one.status.published();
+            // Traefik writes the addresses of its class, and would undo ours.
+            let is_of_both = *owner != Owner::BuiltIn && is_of_traefik(one, classes);
+            let addresses = if is_of_both && !published.is_empty() {
+                published
+            } else if given.is_empty() {
                 ingress::status::addresses(one, config.address, &servers)
             } else {
                 given.clone()
@@ -222,9 +231,9 @@ impl Controller {
             writes.extend(statuses.write(one, &addresses, now));
         }
         // An Ingress that has left our classes loses its error, and the given addresses.
-        for one in self.inputs.foreign_ingresses() {
+        for one in self.inputs.foreign_ingresses(owner) {
             let mut addresses = one.status.published();
-            if addresses == *given {
+            if addresses == *given || is_displaced(&one, classes, owner) {
                 addresses.clear();
             }
             writes.extend(statuses.write(&one, &addresses, now));

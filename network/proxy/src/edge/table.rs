@@ -13,6 +13,7 @@ use rustls::ServerConfig;
 
 use super::backend::Backend;
 use super::config::{HTTP, HTTPS};
+use super::passage::Passage;
 use super::visit::{Door, Visit};
 use crate::gateway::ports::{Family, Hit, Listener, Mode, Port};
 use crate::https::challenges::Challenges;
@@ -25,6 +26,7 @@ pub struct Table {
     pub ingresses: Option<Ingresses>,
     pub ports: HashMap<Door, Port>,
     pub challenges: Challenges,
+    pub passage: Passage,
 }
 
 pub struct Ingresses {
@@ -39,6 +41,7 @@ pub enum Found {
     Root(String),
     Ingress(Arc<Rule<Arc<Backend>>>),
     Gateway(Hit),
+    Traefik(Arc<Backend>),
 }
 
 /// The side that answers a ClientHello.
@@ -47,6 +50,7 @@ pub enum Greeter<'a> {
     /// The backend of an Ingress with `ssl-passthrough`.
     Passthrough(&'a Arc<Rule<Arc<Backend>>>),
     Gateway(&'a Arc<Listener>),
+    Traefik(&'a Arc<Backend>),
 }
 
 impl Ingresses {
@@ -81,6 +85,9 @@ impl Table {
     }
 
     pub fn greeter(&self, door: &Door, name: &str) -> Option<Greeter<'_>> {
+        if let Some(traefik) = self.traefik_for(door, name) {
+            return Some(Greeter::Traefik(traefik));
+        }
         let ingresses = self.ingresses_at(door);
         let listener = self.ports.get(door).and_then(|port| port.listener(name));
         if let Some(all) = ingresses
@@ -96,6 +103,9 @@ impl Table {
     }
 
     pub fn find(&self, visit: &Visit, asked: &Asked, head: &Parts) -> Result<Found, Refusal> {
+        if let Some(traefik) = self.traefik_for(&visit.door, &asked.host.name) {
+            return Ok(Found::Traefik(traefik.clone()));
+        }
         let found = self.choose(visit, asked, head)?;
         self.challenges.check(asked, &found)?;
         Ok(found)

@@ -23,11 +23,11 @@ use super::views::{
     Class, ClassStatus, Gateway, GatewayStatus, List, Namespaces, ParentStatus, Route,
 };
 use super::{CLASS, CONTROLLER, GROUP};
-use crate::edge::Config;
 use crate::edge::budget::Expressions;
 use crate::edge::build::Pass;
 use crate::edge::visit::Door;
 use crate::edge::writes::Write;
+use crate::edge::{Config, HTTP, HTTPS};
 use crate::objects::{internal_addresses, label, name, namespace};
 
 /// The label of the nodes of servers.
@@ -125,9 +125,15 @@ pub fn build(
             }),
         );
         let front = assembly.front();
-        report
-            .fronts
-            .push(Front { placement: placer.place(config, is_of_server, assembly), ..front });
+        let mut front = Front { placement: placer.place(config, is_of_server, assembly), ..front };
+        let owner = &context.pass.objects.owner;
+        let has_http_port = [HTTP, HTTPS].iter().any(|port| front.placement.ports.contains(port));
+        if owner.is_traefik() && has_http_port && !config.has_pool {
+            let message =
+                owner.problem().unwrap_or_else(|| format!("{owner} has the ports 80 and 443"));
+            front.obstacle.get_or_insert(flaw("AddressNotUsable", message));
+        }
+        report.fronts.push(front);
     }
     (placer.ports, report)
 }

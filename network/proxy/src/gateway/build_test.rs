@@ -109,6 +109,7 @@ impl World {
             ..caches::Objects::default()
         };
         Objects {
+            owner: http_ports::Owner::BuiltIn,
             ingresses: self.shared("Ingress"),
             named_secrets: self
                 .shared("Secret")
@@ -207,6 +208,7 @@ fn config(server: &str) -> Config {
     Config {
         has_ingresses: true,
         has_gateways: true,
+        own_flags: Vec::new(),
         node: server.to_owned(),
         address: [192, 0, 2, number].into(),
         server_address: [192, 0, 2, number].into(),
@@ -237,6 +239,7 @@ fn taker(built: &Built, door: Door, request: &str) -> String {
         }
         Ok(Found::Ingress(rule)) => rule.ingress.name.to_string(),
         Ok(Found::Root(url)) => url,
+        Ok(Found::Traefik(_)) => "Traefik".to_owned(),
         Err((code, _)) => code.as_str().to_owned(),
     }
 }

@@ -45,7 +45,7 @@ impl Challenges {
         let route = match found {
             Found::Ingress(rule) if rule.canary.get().is_none() => &rule.ingress,
             Found::Gateway(hit) => &hit.matched.rule.route.1,
-            Found::Ingress(_) | Found::Root(_) => return Err(RESERVED),
+            Found::Ingress(_) | Found::Root(_) | Found::Traefik(_) => return Err(RESERVED),
         };
         if *route.namespace == **owner { Ok(()) } else { Err(RESERVED) }
     }

@@ -7,7 +7,7 @@
 mod access;
 mod affinity;
 mod aliases;
-mod annotations;
+pub mod annotations;
 mod auth_service;
 mod auth_url;
 mod automatic;
@@ -25,6 +25,7 @@ mod guards;
 pub mod limits;
 pub mod links;
 mod login_owner;
+mod nginx_defaults;
 #[cfg(test)]
 mod nginx_test;
 mod passthrough;

@@ -13,6 +13,7 @@ use super::annotations::Annotations;
 use super::canary::{Canary, Split};
 use super::client_check::{self, ClientCheck};
 use super::links::Links;
+use super::nginx_defaults;
 use super::passthrough::{self, HostPassthrough};
 use super::passwords::UserSecret;
 use super::pattern::{Identity, Pattern, source};
@@ -33,6 +34,8 @@ pub struct Routes<B> {
     hosts: HashMap<String, Arc<Site<B>>>,
     default: Option<Arc<Rule<B>>>,
     pub tenants: Tenants,
+    /// Of all Ingresses, so it has to be set before the first is inserted.
+    pub nginx_hosts: nginx_defaults::Hosts,
     chosen_names: ChosenNames,
 }
 
@@ -61,6 +64,7 @@ pub struct Rule<B> {
     pub canary: OnceLock<Canary<B>>,
     pub settings: Arc<Settings>,
     pub needs_https: bool,
+    pub has_hsts: bool,
     /// True if the Ingress wants the TLS connections for the rule's host unread.
     pub passes_tls: bool,
     pub is_rewritten: bool,
@@ -131,7 +135,13 @@ impl<B: Default + PartialEq> Routes<B> {
             let is_used = !is_closed && settings.redirect.is_none();
             let passes_tls = passed_hosts.contains(host);
             let is_tls_only = passes_tls && !settings.passthrough.allows_http;
-            let https = if is_tls_only { Https::AllHosts } else { settings.https };
+            let has_nginx_tls = self.nginx_hosts.has_tls(ingress, host);
+            let is_redirected = match settings.https {
+                Https::ByClass => has_nginx_tls && !settings.only_redirects(),
+                Https::Optional => false,
+                Https::HostsWithTls => has_nginx_tls || secured.has(host),
+                Https::AllHosts => true,
+            };
             Arc::new(Rule {
                 ingress: ObjectKey::of(ingress),
                 host: host.to_owned(),
@@ -141,7 +151,9 @@ impl<B: Default + PartialEq> Routes<B> {
                 canary: OnceLock::new(),
                 backend: if is_used { resolve(&path.backend) } else { B::default() },
                 settings: settings.clone(),
-                needs_https: needs_https(&secured, https, host, &path.path),
+                needs_https: (is_tls_only || is_redirected)
+                    && !path.path.starts_with(ACME_CHALLENGES),
+                has_hsts: has_nginx_tls,
                 passes_tls,
                 // As in ingress-nginx: many charts set `/` for both, and mean no change.
                 is_rewritten: settings.rewrite.as_ref().is_some_and(|to| *to.text != *path.path),
@@ -187,6 +199,7 @@ impl<B: Default + PartialEq> Routes<B> {
                 site.push(path, new);
             }
         }
+        warnings.extend(self.nginx_hosts.differences(ingress, &settings));
         warnings
     }
 
@@ -268,6 +281,10 @@ impl<B: Default + PartialEq> Routes<B> {
 
     pub fn has_host(&self, host: &str) -> bool {
         !host.is_empty() && self.hosts.contains_key(host)
+    }
+
+    pub fn has_rule_for_all(&self) -> bool {
+        self.default.is_some() || self.hosts.contains_key("")
     }
 
     /// True if there is a rule for this host or for its wildcard.
@@ -384,13 +401,4 @@ impl<'a> SecuredHosts<'a> {
         let is_named = |name: &str| self.named.contains(name);
         self.has_all || is_named(host) || wildcard(host).is_some_and(|name| is_named(&name))
     }
-}
-
-fn needs_https(secured: &SecuredHosts<'_>, https: Https, host: &str, path: &str) -> bool {
-    let is_asked_for = match https {
-        Https::Optional => false,
-        Https::HostsWithTls => secured.has(host),
-        Https::AllHosts => true,
-    };
-    is_asked_for && !path.starts_with(ACME_CHALLENGES)
 }

@@ -7,6 +7,7 @@
 mod allocator;
 mod announcer;
 mod election;
+pub(crate) mod kept;
 mod loopback;
 mod machine;
 mod on_nodes;

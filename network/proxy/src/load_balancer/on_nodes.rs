@@ -4,7 +4,7 @@
 //! to be announced.
 
 use std::collections::{BTreeSet, HashMap};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use base::order::CollectOrdered;
@@ -12,19 +12,24 @@ use base::task::BoxFuture;
 use client::Cache;
 use client::cache::Config as Selectors;
 use client::light::Node;
+use http_ports::{Owner, REPLACES};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::allocator::{ON_NODES, RETRY_PAUSE, Reach, is_on_nodes, publish, watch};
+use super::allocator::{ON_NODES, RETRY_PAUSE, Reach, allocated, is_on_nodes, publish, watch};
+use super::kept;
 use crate::Notices;
+use crate::ingress::IngressClass;
+use crate::ingress::classes::{is_packaged, next_owner};
 use crate::notices::{Fault, Reported};
-use crate::objects::{self, addresses, by_age, label, namespace, port_number};
+use crate::objects::{self, addresses, by_age, label, namespace, patch_status, port_number};
 use crate::views::{EndpointSlice, Service};
 
 /// Once a node has this label, only those on which it is `true` serve.
 const ENABLED: &str = "svccontroller.k3s.cattle.io/enablelb";
 /// A Service with this label gets only the nodes that have the same.
 const POOL: &str = "svccontroller.k3s.cattle.io/lbpool";
+const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 /// SSH, the store and the kubelet; WireGuard and VXLAN.
 const OF_HOSTS: [(&str, u16); 8] = [
     ("TCP", 22),
@@ -38,7 +43,8 @@ const OF_HOSTS: [(&str, u16); 8] = [
 ];
 
 /// The user of the ports of `--ingress`, among the [`Reserved`] ones.
-pub const INGRESS: &str = "the built-in Ingress (k3s's `disable: traefik` turns it off)";
+pub const INGRESS: &str =
+    "the built-in proxy of --ingress and --gateway (k3s's `disable: traefik` turns off the first)";
 
 /// Further TCP ports that the cluster itself uses, each with its user.
 pub type Reserved = Vec<(u16, &'static str)>;
@@ -75,8 +81,12 @@ async fn run_allocator(
         prune,
     );
     let nodes = objects::waking(nodes, &wake);
+    let classes: Cache<IngressClass> = objects::watch(&client, Selectors::default(), &wake, &stop);
     let (mut slices, mut reported) = (None::<Cache<EndpointSlice>>, Reported::default());
-    stop.run_until_cancelled(async { tokio::join!(services.synced(), nodes.synced()) }).await;
+    stop.run_until_cancelled(async {
+        tokio::join!(services.synced(), nodes.synced(), classes.synced())
+    })
+    .await;
     while !stop.is_cancelled() {
         let mut all = by_age(&services);
         all.retain(|service| service.spec.load_balancer_class.is_none());
@@ -88,11 +98,20 @@ async fn run_allocator(
         let slices_of = |service: &Service| {
             slices.iter().flat_map(|all| all.list_namespace(namespace(service))).collect()
         };
-        let (assigned, faults) = assign(&all, &by_age(&nodes), &slices_of, &reserved);
+        let (owner, listed) = (next_owner(&classes), by_age(&nodes));
+        let (assigned, mut faults) = assign(&all, &listed, &slices_of, &reserved, &owner);
+        faults.extend(
+            all.iter().zip(&assigned).filter_map(|(service, own)| other_writer(service, own)),
+        );
         reported.update(&notices, faults);
         let mut is_done = true;
         for (service, addresses) in all.iter().zip(&assigned).take_while(|_| !stop.is_cancelled()) {
-            is_done &= publish(&client, service, ON_NODES, reach, addresses).await;
+            // The kept sockets come first, so that the Service never has them. Their write starts the next pass.
+            let sockets = left_to_proxy(service, addresses, &listed, &reserved, &owner);
+            is_done &= match kept::patch(service, &sockets) {
+                Some(patch) => patch_status(&client, &**service, patch).await,
+                None => publish(&client, service, ON_NODES, reach, addresses).await,
+            };
         }
         tokio::select! {
             () = stop.cancelled() => {}
@@ -123,7 +142,51 @@ pub fn release_nodes(client: kube::Client, stop: CancellationToken) -> BoxFuture
 }
 
 fn replaces_ingress(service: &Service) -> bool {
-    namespace(service) == "kube-system" && label(service, crate::REPLACES_INGRESS).is_some()
+    namespace(service) == "kube-system" && label(service, REPLACES).is_some()
+}
+
+/// The servers' sockets among the `addresses` of Traefik's Service at which the built-in proxy listens.
+fn left_to_proxy(
+    service: &Service,
+    addresses: &[IpAddr],
+    nodes: &[Arc<Node>],
+    reserved: &[(u16, &str)],
+    owner: &Owner,
+) -> Vec<SocketAddr> {
+    if owner.is_traefik() || !replaces_ingress(service) {
+        return Vec::new();
+    }
+    let is_wanted =
+        |port: u16| service.spec.ports.iter().any(|one| port_number(one.port) == Some(port));
+    let servers =
+        nodes.iter().map(|node| &**node).filter(|node| label(*node, CONTROL_PLANE).is_some());
+    let mut own = addresses_of(service, &servers.collect::<Vec<_>>());
+    // With both families, the proxy listens at the first.
+    let has_ipv4 = own.iter().any(IpAddr::is_ipv4);
+    own.retain(|address| address.is_ipv4() == has_ipv4 && addresses.contains(address));
+    let ports = reserved.iter().filter(|(port, user)| *user == INGRESS && is_wanted(*port));
+    ports
+        .flat_map(|(port, _)| own.iter().map(move |address| SocketAddr::new(*address, *port)))
+        .collect()
+}
+
+/// The warning for an address that another load balancer has written, and that the next write erases.
+fn other_writer(service: &Arc<Service>, own: &[IpAddr]) -> Option<Fault<Service>> {
+    let is_foreign =
+        |address: &IpAddr| !own.contains(address) && !allocated(service).contains(address);
+    let marks = service.status.conditions.iter().filter(|one| one.type_ == ON_NODES);
+    let written: Vec<IpAddr> =
+        addresses(marks.filter_map(|one| one.message.as_deref()).flat_map(|list| list.split(',')));
+    let address = service
+        .status
+        .published()
+        .into_iter()
+        .find(|it| is_foreign(it) && !written.contains(it))?;
+    let message = format!(
+        "another load balancer has given this Service {address}, which the built-in one takes back; to use the other, \
+         set spec.loadBalancerClass, or restart with k3s's `disable: servicelb` or without --load-balancer-on-nodes"
+    );
+    Some(Fault { object: service.clone(), reason: "OtherLoadBalancer", message })
 }
 
 /// True if the Service has replaced the built-in Ingress at other ports than this one.
@@ -139,6 +202,7 @@ fn assign(
     nodes: &[Arc<Node>],
     slices_of: &dyn Fn(&Service) -> Vec<Arc<EndpointSlice>>,
     reserved: &[(u16, &str)],
+    owner: &Owner,
 ) -> (Vec<Vec<IpAddr>>, Vec<Fault<Service>>) {
     let is_chosen = nodes.iter().any(|node| label(&**node, ENABLED).is_some());
     let (mut taken, mut faults) = (HashMap::<_, &Arc<Service>>::new(), Vec::new());
@@ -153,15 +217,29 @@ fn assign(
         }));
         // The Service's rules come before the listeners of the built-in Ingress. No tenant may take those.
         let is_yielded = |user: &str, port: u16| {
+            let is_free =
+                || owner.is_traefik() && services.iter().any(|one| leaves_free(one, port));
             user == INGRESS
-                && (replaces_ingress(service) || services.iter().any(|one| leaves_free(one, port)))
+                && (replaces_ingress(service) && !matches!(owner, Owner::Held(_)) || is_free())
         };
         if let Some((port, user)) = ports.iter().find_map(|port| {
             Some((port.1, user_of(*port, reserved).filter(|user| !is_yielded(user, port.1))?))
         }) {
-            return refuse(format!(
-                "the nodes' port {port} belongs to {user}; give the Service another"
-            ));
+            let traefik = services.iter().find(|one| {
+                replaces_ingress(one)
+                    && !one.status.published().is_empty()
+                    && !leaves_free(one, port)
+            });
+            return refuse(match (traefik.filter(|_| user == INGRESS), owner.problem()) {
+                (_, Some(problem)) if user == INGRESS && replaces_ingress(service) => problem,
+                (None, _) if user == INGRESS && is_packaged(&**service) => {
+                    "the built-in proxy keeps the ports until Traefik has a ready pod".to_owned()
+                }
+                (Some(traefik), _) => taken_by(traefik, port),
+                (None, _) => {
+                    format!("the nodes' port {port} belongs to {user}; give the Service another")
+                }
+            });
         }
         let mut own = Vec::from_iter(nodes.iter().map(|node| &**node).filter(|node| {
             let is_in_pool =
@@ -180,12 +258,7 @@ fn assign(
             (false, _) => {
                 taken.extend(own.iter().flat_map(|node| keys(node)).map(|key| (key, service)))
             }
-            (true, Some((port, holder))) => {
-                let holder = client::ObjectKey::of(&**holder);
-                return refuse(format!(
-                    "the Service {holder} has the nodes' port {port}; give this one another"
-                ));
-            }
+            (true, Some((port, holder))) => return refuse(taken_by(holder, port)),
             (true, None) => {
                 return refuse(format!("no ready node fits the labels {ENABLED} and {POOL}"));
             }
@@ -199,6 +272,13 @@ fn assign(
         addresses_of(service, &own)
     });
     (assigned.collect(), faults)
+}
+
+fn taken_by(holder: &Service, port: u16) -> String {
+    format!(
+        "the Service {} has the nodes' port {port}; give this one another",
+        client::ObjectKey::of(holder)
+    )
 }
 
 fn user_of<'a>(port: (&str, u16), reserved: &[(u16, &'a str)]) -> Option<&'a str> {
@@ -240,6 +320,8 @@ mod tests {
     use super::*;
     use crate::objects::of;
 
+    const TRAEFIK: Owner = Owner::Traefik { conflict: None };
+
     fn node(number: u8, labels: Value, ready: &str) -> Arc<Node> {
         let addresses =
             [("InternalIP", format!("10.0.0.{number}")), ("InternalIP", format!("fd00::{number}"))];
@@ -258,8 +340,13 @@ mod tests {
 
     fn outcome(services: &[Arc<Service>], nodes: &[Arc<Node>]) -> (Vec<String>, usize) {
         let slice = json!({"metadata": {"labels": {"kubernetes.io/service-name": "local"}}, "endpoints": [{"nodeName": "n2"}]});
-        let (all, faults) =
-            assign(services, nodes, &|_| vec![Arc::new(of(slice.clone()))], &[(6443, "the API")]);
+        let (all, faults) = assign(
+            services,
+            nodes,
+            &|_| vec![Arc::new(of(slice.clone()))],
+            &[(6443, "the API")],
+            &TRAEFIK,
+        );
         (all.iter().map(|own| format!("{own:?}")).collect(), faults.len())
     }
 
@@ -267,7 +354,7 @@ mod tests {
     fn a_replacement_with_an_address_frees_the_ports_that_it_does_not_use() {
         for (port, addresses, expected) in [(8080, 1, true), (8080, 0, false), (80, 1, false)] {
             let own: Service = of(json!({
-                "metadata": {"namespace": "kube-system", "labels": {crate::REPLACES_INGRESS: "true"}},
+                "metadata": {"namespace": "kube-system", "labels": {REPLACES: "true"}},
                 "spec": {"ports": [{"port": port}]},
                 "status": {"loadBalancer": {"ingress": vec![json!({"ip": "192.0.2.1"}); addresses]}},
             }));
@@ -280,12 +367,48 @@ mod tests {
         for (namespace, port, faults) in
             [("kube-system", 80, 0), ("tenant", 80, 1), ("kube-system", 443, 1)]
         {
-            let mut own = service("traefik", port, "", json!({crate::REPLACES_INGRESS: "true"}));
+            let mut own = service("traefik", port, "", json!({REPLACES: "true"}));
             Arc::get_mut(&mut own).expect("not shared").metadata.namespace =
                 Some(namespace.to_owned());
             let reserved = [(80, INGRESS), (443, "the API")];
-            let found = assign(&[own], &[node(1, json!({}), "True")], &|_| Vec::new(), &reserved);
+            let found =
+                assign(&[own], &[node(1, json!({}), "True")], &|_| Vec::new(), &reserved, &TRAEFIK);
             assert_eq!(found.1.len(), faults, "{namespace} {port}");
+        }
+    }
+
+    #[test]
+    fn traefik_is_named_as_the_holder_and_leaves_only_the_servers_sockets() {
+        let traefik: Arc<Service> = Arc::new(of(json!({
+            "metadata": {"namespace": "kube-system", "name": "traefik", "labels": {REPLACES: "true"}},
+            "spec": {"ports": [{"port": 80}, {"port": 53}], "ipFamilies": ["IPv4"]},
+            "status": {"loadBalancer": {"ingress": [{"ip": "10.0.0.1"}]}},
+        })));
+        let nodes = [node(1, json!({CONTROL_PLANE: "true"}), "True"), node(2, json!({}), "True")];
+        let services = [traefik.clone(), service("late", 80, "", json!({}))];
+        let reserved = [(80, INGRESS), (443, INGRESS)];
+        for (owner, expected) in
+            [(TRAEFIK, "[]"), (Owner::Shared(Default::default()), "[10.0.0.1:80]")]
+        {
+            let (assigned, faults) = assign(&services, &nodes, &|_| Vec::new(), &reserved, &owner);
+            assert!(
+                faults.len() == 1 && faults[0].message.contains("Service kube-system/traefik has")
+            );
+            let left = left_to_proxy(&traefik, &assigned[0], &nodes, &reserved, &owner);
+            assert_eq!(format!("{left:?}"), expected);
+        }
+    }
+
+    #[test]
+    fn an_address_that_no_built_in_balancer_has_written_gets_a_warning() {
+        for (published, expected) in [("10.0.0.1", false), ("10.0.0.2", false), ("192.0.2.9", true)]
+        {
+            let status = json!({
+                "conditions": [{"type": ON_NODES, "message": "10.0.0.1, 10.0.0.2"}],
+                "loadBalancer": {"ingress": [{"ip": published}]},
+            });
+            let service = Arc::new(of(json!({"metadata": {}, "spec": {}, "status": status})));
+            assert_eq!(other_writer(&service, &[[10, 0, 0, 1].into()]).is_some(), expected);
         }
     }
 

@@ -1,7 +1,7 @@
 //! From a Service and its endpoints to frontends and routes.
 
 use std::collections::{BTreeSet, HashMap};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use client::ObjectKey;
@@ -12,6 +12,7 @@ use super::relayed::{is_relayed, relayed};
 use super::{Endpoint, Exposure, Family, Frontend, Policy, Route, ServicePort};
 use crate::config::Config;
 use crate::load_balancer::Reach;
+use crate::load_balancer::kept::kept_sockets;
 use crate::objects::{addresses, port_number};
 use crate::views::{Port, Service, ServiceSpec};
 
@@ -73,6 +74,19 @@ impl HostAddresses {
     fn is_elsewhere(&self, route: &Route, address: IpAddr) -> bool {
         let is_needed = route.exposure == Exposure::ExternalIp && self.needed.contains(&address);
         is_needed || route.has_chosen_address() && self.other_nodes.may_have(address)
+    }
+
+    /// True if the built-in proxy listens there. On its own host it has the port at all addresses of the family.
+    fn is_kept(&self, kept: &[SocketAddr], frontend: &Frontend, route: &Route) -> bool {
+        let address = frontend.address;
+        let is_here = |socket: &SocketAddr| {
+            self.of_node.contains(&socket.ip())
+                && socket.port() == address.port()
+                && socket.is_ipv4() == address.is_ipv4()
+        };
+        route.exposure == Exposure::LoadBalancer
+            && frontend.protocol == Protocol::Tcp
+            && (kept.contains(&address) || route.port.is_implied && kept.iter().any(is_here))
     }
 
     fn serves_at_all_addresses(&self, service: &Service) -> bool {
@@ -149,6 +163,8 @@ impl Plan {
                 }
             }
         }
+        let kept = kept_sockets(service);
+        routes.retain(|(frontend, route)| !host.is_kept(&kept, frontend, route));
         let health_check = port_number(spec.health_check_node_port)
             .map(|port| HealthCheck { port, local_endpoints: local_pods(endpoints) });
         Self { routes, health_check, cut_at }
@@ -238,6 +254,27 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn no_node_has_a_rule_for_a_socket_of_the_built_in_proxy() {
+        let conditions = json!([
+            {"type": "coracle.io/AddressesOfNodes", "reason": "AllAddresses"},
+            {"type": "coracle.io/PortsOfBuiltInProxy", "message": "192.0.2.1:80"},
+        ]);
+        let service = crate::objects::of(json!({
+            "metadata": {},
+            "spec": {"clusterIPs": ["10.96.0.5"], "ports": [{"port": 80}, {"port": 53}]},
+            "status": {"conditions": conditions, "loadBalancer": {"ingress": [{"ip": "192.0.2.1"}, {"ip": "192.0.2.2"}]}},
+        }));
+        for (node, is_agent) in [([192, 0, 2, 1], false), ([192, 0, 2, 2], true)] {
+            let all = vec![[203, 0, 113, 1].into()];
+            let host = HostAddresses { of_node: vec![node.into()], all, ..Default::default() };
+            let routes = Plan::on_host(&service, &[], &host).routes;
+            let has = |socket: &str| routes.iter().any(|(to, _)| to.address.to_string() == socket);
+            assert!(!has("192.0.2.1:80") && has("192.0.2.1:53") && has("192.0.2.2:80"));
+            assert_eq!(has("203.0.113.1:80"), is_agent);
+        }
+    }
 
     #[test]
     fn ports_times_addresses_are_bounded() {

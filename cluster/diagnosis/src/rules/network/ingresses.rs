@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use base::order::Order;
+use http_ports::{AWAITS, Owner, REPLACES};
 use serde_json::Value;
 
 use crate::fields::{elements, full_name, name, namespace, text, uid};
@@ -33,7 +34,7 @@ pub fn annotation<'a>(ingress: &'a Value, name: &str) -> Option<&'a str> {
     ingress["metadata"]["annotations"][format!("nginx.ingress.kubernetes.io/{name}")].as_str()
 }
 
-fn class(ingress: &Value) -> Option<&str> {
+pub fn class(ingress: &Value) -> Option<&str> {
     let annotated = ingress["metadata"]["annotations"]["kubernetes.io/ingress.class"].as_str();
     ingress["spec"]["ingressClassName"].as_str().or(annotated)
 }
@@ -43,7 +44,10 @@ pub fn has_other_controller(context: &Context, ingress: &Value) -> bool {
         .state
         .all(Kind::IngressClass)
         .filter(|it| !text(it, "/spec/controller").starts_with("coracle."));
-    others.any(|other| class(ingress).is_none_or(|class| class == name(other)))
+    others.any(|other| {
+        class(ingress).is_none_or(|class| class == name(other))
+            && !Owner::from_classes([other]).takes(namespace(ingress), name(ingress))
+    })
 }
 
 /// Some controllers write no address, so its absence alone proves nothing.
@@ -174,7 +178,7 @@ fn is_handed_over(context: &Context, ingress: &Value) -> bool {
     let named = class(ingress).and_then(|it| context.state.get(Kind::IngressClass, "", it));
     named.is_some_and(|it| {
         let has = |label: &str| it["metadata"]["labels"][label].is_string();
-        let is_awaited = has("coracle.io/awaits-ingress") && !has("coracle.io/replaces-ingress");
+        let is_awaited = has(AWAITS) && !has(REPLACES);
         !is_awaited && has_other_controller(context, ingress)
     })
 }

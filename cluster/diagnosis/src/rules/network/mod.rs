@@ -8,4 +8,5 @@ pub mod ports;
 pub mod requests;
 pub mod routes;
 pub mod services;
+pub mod shared_ports;
 mod stand_in;

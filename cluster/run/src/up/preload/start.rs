@@ -95,11 +95,7 @@ impl Preload {
         k3s.offer(places::STATIC_PODS);
         k3s.offer(places::MANIFESTS);
         let image_folder = ImageFolder::from_record(&options.record, &data_dir);
-        let labels = run_helm::IngressLabels {
-            awaits: proxy::AWAITS_INGRESS,
-            replaces: proxy::REPLACES_INGRESS,
-        };
-        let packaged = run_helm::Packaged::from_settings(options, labels)?;
+        let packaged = run_helm::Packaged::from_settings(options)?;
         anyhow::ensure!(!(packaged.is_asked_for() && flags.no_helm_charts), local::exit::Usage("--k3s-parts installs HelmCharts; leave out --no-helm-charts and disable-helm-controller".to_owned()));
         let has_charts = flags.helm_charts || packaged.is_asked_for();
         let wants_helm = (has_charts || flags.no_helm_charts).then_some(has_charts);

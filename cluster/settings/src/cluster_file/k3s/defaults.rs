@@ -134,7 +134,9 @@ fn judge_disabled(keys: &Keys, flags: &mut Flags) {
     for name in keys.disabled() {
         let field = format!("{} {name}", keys.field("disable"));
         match name {
-            "traefik" | "servicelb" | "local-storage" | "metrics-server" | "runtimes" => {}
+            // The installer takes this as the order to remove the packaged one.
+            "traefik" => flags.add_own(&field, key!("skip-manifest"), name),
+            "servicelb" | "local-storage" | "metrics-server" | "runtimes" => {}
             "coredns" => flags.remarks.push(format!(
                 "{field}: the built-in DNS serves until your own server's Service kube-dns has a selector"
             )),

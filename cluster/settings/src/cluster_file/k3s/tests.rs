@@ -65,7 +65,8 @@ fn keys_become_settings() {
         ("disable-kube-proxy: true", "--agents-without=proxy", "policies"),
         ("etcd-expose-metrics: true", "--expose-store-metrics", "allow-from"),
         ("kubelet-arg: healthz-port=0", "--healthz-port=0", "--kubelet-arg"),
-        ("disable: [flannel, traefik]", "--skip-manifest=flannel", "traefik"),
+        ("disable: [flannel, traefik]", "--skip-manifest=flannel", "--ingress"),
+        ("disable: traefik", "--skip-manifest=traefik", "--ingress"),
         ("kubelet-arg: [max-pods=1, max-pods=2]", "--max-pods=2", "--max-pods=1"),
         (
             "kubelet-arg: [cloud-provider=external, node-ip=0.0.0.0]",
