@@ -10,6 +10,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::reminders::Reminder;
 
+/// The reason of the only event that is no warning, because the object has nothing to mend.
+pub const DIFFERENT_DEFAULTS: &str = "DifferentDefaults";
+
+fn type_of(reason: &str) -> EventType {
+    if reason == DIFFERENT_DEFAULTS { EventType::Normal } else { EventType::Warning }
+}
+
 /// A fault of an object, with its reason for an event.
 pub struct Fault<K> {
     pub object: Arc<K>,
@@ -58,7 +65,7 @@ impl Notices {
         let object = reminder.object.clone();
         self.events.event_about(
             object,
-            EventType::Warning,
+            type_of(reminder.reason),
             reminder.reason,
             reminder.message.clone(),
         );
@@ -79,7 +86,9 @@ impl Notices {
         reason: &str,
         message: String,
     ) {
-        tracing::warn!("{} {}: {message}", K::kind(&()), ObjectKey::of(object));
-        self.events.event_about(object.object_ref(&()), EventType::Warning, reason, message);
+        if reason != DIFFERENT_DEFAULTS {
+            tracing::warn!("{} {}: {message}", K::kind(&()), ObjectKey::of(object));
+        }
+        self.events.event_about(object.object_ref(&()), type_of(reason), reason, message);
     }
 }

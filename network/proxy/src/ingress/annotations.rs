@@ -46,7 +46,8 @@ const USUAL: [(&str, &str); 4] = [
     ("preserve-trailing-slash", "true"),
     ("proxy-http-version", "1.1"),
 ];
-/// Beginnings of names that size nginx's buffers. The proxy sizes its own and takes large headers.
+/// Beginnings of names that size nginx's buffers. The proxy sizes its own, and `nginx_defaults` tells of heads
+/// that are too large for it.
 const BUFFERS: &str = "proxy-buffer-size proxy-buffers- proxy-busy-buffers- proxy-max-temp-file- \
     client-body-buffer-";
 

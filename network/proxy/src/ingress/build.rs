@@ -12,10 +12,11 @@ use super::certificates::{self, ByName, Certificates};
 use super::classes::{CLASS, CONTROLLER};
 use super::client_check::MATCH_SUBJECT;
 use super::links::Linker;
+use super::nginx_defaults::Hosts;
 use super::passwords::UserSecret;
 use super::pattern::source;
 use super::routes::{MAX_EVENTS, Routes, Warning};
-use super::settings::boolean;
+use super::settings::is_regex;
 use super::views::{Ingress, Target, Tls};
 use crate::edge::budget::{Expressions, Texts};
 use crate::edge::build::Pass;
@@ -45,8 +46,7 @@ pub fn texts(ingress: &Ingress) -> Texts<'_> {
             annotations.get(HEADER_PATTERN).map(str::to_owned).into_iter().chain(subject).collect();
         return Texts { namespace, all };
     }
-    let is_regex = annotations.get("use-regex").map(boolean) == Some(Ok(true))
-        || annotations.get("rewrite-target").is_some();
+    let is_regex = is_regex(annotations);
     let paths = ingress.spec.rules.iter().filter(|_| is_regex).flat_map(|rule| &rule.http.paths);
     Texts { namespace, all: paths.filter_map(|path| source(&path.path)).chain(subject).collect() }
 }
@@ -54,6 +54,7 @@ pub fn texts(ingress: &Ingress) -> Texts<'_> {
 pub fn build(pass: &mut Pass<'_>, expressions: &[Expressions]) -> (Ingresses, Vec<Fault<Ingress>>) {
     let Pass { objects, finder, keys, supply, .. } = pass;
     let (mut routes, mut by_host, mut faults) = (Routes::default(), Certificates::new(), vec![]);
+    routes.nginx_hosts = Hosts::new(&objects.ingresses);
     let users =
         objects.named_secrets.iter().map(|(key, it)| (key, Arc::new(UserSecret::new(it.clone()))));
     let users = std::collections::HashMap::<_, _>::from_iter(users);

@@ -69,6 +69,10 @@ pub async fn admit(
     let verdict = match access.admit(address) {
         Admission::Granted => Verdict::anonymous(),
         Admission::Refused => return Err(NOT_ALLOWED),
+        // With `satisfy: any`, the login may stand for a list of addresses.
+        Admission::WithLogin if rule.waives_login(&call.asked) && !access.is_either_enough => {
+            Verdict::anonymous()
+        }
         Admission::WithLogin => Box::pin(log_in(forwarder, access, Scope { call, rule })).await?,
     };
     let (identity, cookies) = match verdict {

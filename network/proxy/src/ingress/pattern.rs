@@ -153,7 +153,7 @@ pub fn source(path: &str) -> Option<String> {
     has_operators(path).then(|| format!("(?is)^{path}"))
 }
 
-fn has_operators(path: &str) -> bool {
+pub fn has_operators(path: &str) -> bool {
     path.contains(|one: char| OPERATORS.contains(one))
 }
 

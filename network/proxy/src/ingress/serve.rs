@@ -95,6 +95,7 @@ pub async fn serve(
         answer = Box::pin(pages.fetch(forwarder, scope, status)).await?;
         answer.headers_mut().extend(challenges);
     }
+    rule.add_hsts(&scope.call.asked, answer.headers_mut());
     if let Some(cors) = &settings.cors {
         cors.mark(&scope.call.head.headers, answer.headers_mut());
     }

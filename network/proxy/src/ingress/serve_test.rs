@@ -100,6 +100,35 @@ async fn check_plain(annotations: &str, request: &str, expected: &str) {
 }
 
 #[tokio::test]
+async fn the_class_nginx_brings_hsts_and_lets_challenges_pass_a_login() {
+    const CHALLENGE: &str = "/.well-known/acme-challenge/t";
+    let class = "kubernetes.io/ingress.class=nginx";
+    let own = "configuration-snippet=add_header Strict-Transport-Security max-age=5;";
+    for (annotations, expected) in [
+        (class, "200|strict-transport-security: max-age=31536000; includeSubDomains"),
+        (&format!("{class}|{own}"), "200|max-age=5|!31536000"),
+        ("", "200|!strict-transport-security"),
+    ] {
+        let mut world = site(annotations).await;
+        let first = world.0.iter_mut().find(|object| object["kind"] == "Ingress").unwrap();
+        first["spec"]["tls"] = json!([{"hosts": ["h.test"]}]);
+        let front = format!("https://{}", start(&world, HTTPS).await);
+        check(&ask(&front, None, "GET /").await, expected);
+    }
+    for (annotations, expected) in [
+        (class.to_owned(), "200|!forged"),
+        (String::new(), "401"),
+        (format!("{class}|rewrite-target=/"), "401"),
+        (format!("{class}|satisfy=any|allowlist-source-range=192.0.2.1"), "401"),
+    ] {
+        let mut world = site(&format!("{AUTH}|{annotations}")).await;
+        let first = world.0.iter_mut().find(|object| object["kind"] == "Ingress").unwrap();
+        first["spec"]["rules"][0]["http"]["paths"][0]["path"] = json!(CHALLENGE);
+        check_world(&world, &format!("GET {CHALLENGE}|b: 401|x-user: forged"), expected).await;
+    }
+}
+
+#[tokio::test]
 async fn the_service_of_auth_url_decides_and_alone_names_the_user() {
     let forged = "GET /|x-user: forged|x_user: forged|x-group: forged";
     for (more, request, expected) in [

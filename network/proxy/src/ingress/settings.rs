@@ -18,6 +18,7 @@ use super::cors::Cors;
 use super::edits::{Action, Edit};
 use super::error_pages::ErrorPages;
 use super::links::Links;
+use super::nginx_defaults;
 use super::passthrough::Passthrough;
 use super::passwords::UserSecret;
 use super::relocation::Relocation;
@@ -46,6 +47,7 @@ pub struct Settings {
     pub access: Option<Access>,
     /// `None` if the Ingress is no canary.
     pub canary: Option<Arc<Split>>,
+    pub has_nginx_defaults: bool,
     pub https: Https,
     pub passthrough: Passthrough,
     pub has_access_log: bool,
@@ -71,6 +73,8 @@ pub struct Settings {
 /// The hosts whose clients are sent from HTTP to HTTPS.
 #[derive(Clone, Copy)]
 pub enum Https {
+    /// No annotation decides.
+    ByClass,
     Optional,
     HostsWithTls,
     AllHosts,
@@ -108,6 +112,7 @@ impl Settings {
         let settings = Self {
             access: access.filter(|_| unenforced.is_empty()),
             canary: Split::read(&mut reader, expressions).map(Arc::new),
+            has_nginx_defaults: nginx_defaults::apply_to(ingress),
             https: reader.https(),
             passthrough,
             has_access_log: reader.get("enable-access-log", boolean) != Some(false),
@@ -141,6 +146,11 @@ impl Settings {
         warnings.extend(unenforced.into_iter().map(|why| ("UnenforcedRestriction", why)));
         warnings.extend(annotations.ignored().map(|why| ("IgnoredAnnotation", why)));
         (settings, warnings)
+    }
+
+    /// True if every request is sent to another URL, and no password is asked for first.
+    pub fn only_redirects(&self) -> bool {
+        self.redirect.is_some() && !self.access.as_ref().is_some_and(Access::has_login)
     }
 
     /// True if the backend gets a client certificate, or a header from a snippet, which may be a token.
@@ -215,7 +225,8 @@ impl Reader<'_> {
         match ["force-ssl-redirect", "ssl-redirect"].map(|name| self.get(name, boolean)) {
             [Some(true), _] => Https::AllHosts,
             [_, Some(true)] => Https::HostsWithTls,
-            _ => Https::Optional,
+            [_, Some(false)] => Https::Optional,
+            [_, None] => Https::ByClass,
         }
     }
 
@@ -249,6 +260,12 @@ impl Reader<'_> {
     }
 }
 
+/// True if the paths of the Ingress may be regular expressions.
+pub fn is_regex(annotations: Annotations<'_>) -> bool {
+    annotations.get("use-regex").map(boolean) == Some(Ok(true))
+        || annotations.get("rewrite-target").is_some()
+}
+
 pub fn whole_number(text: &str) -> Result<u32, &'static str> {
     text.parse().map_err(|_| "a whole number from 0 on")
 }
@@ -270,7 +287,7 @@ pub fn on_or_off(text: &str) -> Result<bool, &'static str> {
     }
 }
 
-fn size(text: &str) -> Result<u64, &'static str> {
+pub fn size(text: &str) -> Result<u64, &'static str> {
     let text = text.to_ascii_lowercase();
     let units = [('k', 1 << 10), ('m', 1 << 20), ('g', 1 << 30)];
     let scaled = units.into_iter().find_map(|(unit, by)| Some((text.strip_suffix(unit)?, by)));
