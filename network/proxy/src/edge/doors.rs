@@ -29,6 +29,7 @@ use crate::gateway::ports::{Family, Mode};
 use crate::model::Frontend;
 
 const KEEPALIVE_SECONDS: u32 = 300;
+const OFFERS_PAUSE: Duration = Duration::from_millis(100);
 const OF_GATEWAY: &str = "of gateway";
 
 /// The clients of all doors leave a third of the descriptors for connections to endpoints.
@@ -130,7 +131,11 @@ impl Doors {
                 let is_wanted = Box::new(move || table.borrow().family(&own) != Some(Family::Tcp));
                 let offers =
                     socket.try_clone().and_then(|own| Offers::new(own, is_wanted, cut.clone()));
-                let Ok(offers) = offers else { return };
+                let Ok(offers) = offers else {
+                    // For want of descriptors. To give up would leave the clients that are offered without an answer.
+                    tokio::time::sleep(OFFERS_PAUSE).await;
+                    continue;
+                };
                 let ledger = forwarder.transport.ledger.clone();
                 let listener = Listener::Passed(Box::new(offers), retired.clone(), ledger);
                 let server = serve(forwarder.clone(), door.clone(), listener, cut.clone());
