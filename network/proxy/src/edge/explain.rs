@@ -27,6 +27,7 @@ use crate::gateway::ports::{Family, Mode};
 use crate::ingress::classes::{is_displaced, is_of_traefik};
 use crate::ingress::{self, Ingress};
 use crate::load_balancer::SUBSTITUTE_OFFSETS;
+use crate::notices::DIFFERENT_DEFAULTS;
 
 /// The text of a line may come from objects.
 #[derive(Serialize)]
@@ -125,7 +126,8 @@ async fn trace_request(
     faults.extend(objects.owner.problem());
     faults.extend(of_gateways::faults(&inquiry, door.as_ref(), first.works));
     let unserved = inputs.unserved_ingresses(&objects.owner, config.has_ingresses);
-    let of_ingresses = built.faults.iter().map(|it| (&it.object, &it.message));
+    let of_ingresses = built.faults.iter().filter(|it| it.reason != DIFFERENT_DEFAULTS);
+    let of_ingresses = of_ingresses.map(|it| (&it.object, &it.message));
     let of_ingresses = of_ingresses.chain(unserved.iter().map(|(ingress, why)| (ingress, why)));
     let of_ingresses = of_ingresses.filter(|(ingress, _)| names(ingress, &asked.host.name));
     faults.extend(of_ingresses.map(|(it, why)| format!("Ingress {}: {why}", ObjectKey::of(&**it))));
