@@ -10,6 +10,7 @@
 //! decides. Routing rules could tell the packets apart as well, but small kernels have no policy routing.
 
 use std::fs::File;
+use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
 use nix::libc;
@@ -22,8 +23,10 @@ use crate::{Error, nat, netns, route};
 
 /// The far end of the link.
 pub(super) const LINK: &str = "egress1";
+/// No packet comes from it. The loose `rp_filter` drops everything on a link without an address.
+const ADDRESS: Ipv4Addr = Ipv4Addr::new(169, 254, 254, 254);
 
-/// Settings below `net/ipv4` that only spare the kernel some work.
+/// Settings below `net/ipv4` without which egress still works, for `/proc/sys` may be read-only.
 const TUNING: [(&str, &str); 3] = [
     // A socket in TIME_WAIT would answer the SYN of a pod that uses its port again, and delay the connection.
     ("tcp_max_tw_buckets", "0"),
@@ -49,10 +52,7 @@ pub(super) fn configure(netlink: &Netlink, far: u32) -> Result<(), Error> {
     let up = link::change(loopback, UP).bytes(libc::IFLA_ADDRESS, &MAC);
     netlink.execute("bring up", LOOPBACK, up)?;
     netlink.execute("configure", LINK, accept_local_sources(link::change(far, 0)))?;
-    // The way back to a pod seems to be loopback, so a filter that is inherited from the host would drop all.
-    for link in ["all", LINK] {
-        nat::set(&format!("/proc/sys/net/ipv4/conf/{link}/rp_filter"), "0")?;
-    }
+    netlink.address(far, Ipv4Net::from(ADDRESS).into())?;
     for request in [route::through(Ipv4Net::default().into(), far, 0), all_local(loopback)] {
         netlink.execute("add a route in namespace", EGRESS, request)?;
     }
@@ -64,13 +64,18 @@ pub(super) fn configure(netlink: &Netlink, far: u32) -> Result<(), Error> {
     Ok(())
 }
 
-/// The pods' addresses are local here like all others, and the kernel would drop their packets as forged.
+/// The pods' addresses are local here like all others, and the kernel would drop their packets as forged. The loose
+/// `rp_filter` overrules a strict one that is inherited from the host, to which the way back seems to be loopback.
 fn accept_local_sources(change: Message) -> Message {
     const INET_CONF: u16 = 1;
     const ACCEPT_LOCAL: u16 = 23;
+    const RP_FILTER: u16 = 8;
+    const LOOSE: u32 = 2;
     change.nested(libc::IFLA_AF_SPEC, |families| {
         families.nested(libc::AF_INET as u16, |inet| {
-            inet.nested(INET_CONF, |settings| settings.number(ACCEPT_LOCAL, 1))
+            inet.nested(INET_CONF, |settings| {
+                settings.number(ACCEPT_LOCAL, 1).number(RP_FILTER, LOOSE)
+            })
         })
     })
 }
