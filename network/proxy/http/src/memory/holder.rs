@@ -210,7 +210,9 @@ impl Holder {
         let mut progress = state.progress.unwrap_or_else(|| Progress::new(now));
         // The streams of a busy connection have their own ages.
         let is_multiplexing = state.has_streams && wait != Wait::Request;
-        if std::mem::take(&mut state.is_restarted) && !is_multiplexing {
+        // A download keeps its credit until it has left the kernel.
+        let has_long_tail = sockets.client.is_some_and(|client| client.has_long_tail);
+        if !has_long_tail && std::mem::take(&mut state.is_restarted) && !is_multiplexing {
             progress.restart(now);
         }
         progress.observe(wait, moved, now);
@@ -262,7 +264,8 @@ impl State {
 
     fn wait(&self, sockets: Sockets) -> Wait {
         let is_upload_held = self.has_unread_upload() && self.moved.from_client > 0;
-        if self.unsent > 0 || sockets.client.is_some_and(|client| client.is_blocked) {
+        let has_queue = |client: Reading| client.is_blocked || client.has_long_tail;
+        if self.unsent > 0 || sockets.client.is_some_and(has_queue) {
             Wait::ClientReads
         } else if sockets.is_endpoint_blocked || is_upload_held {
             Wait::EndpointReads
@@ -312,6 +315,25 @@ impl Drop for Holder {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_download_that_is_left_to_the_kernel_keeps_its_credit() {
+        let (ledger, start) = (Ledger::with_workers(), Instant::now());
+        let holder = Holder::new(ledger, [192, 0, 2, 1].into(), None);
+        let measure = |seconds, has_long_tail| {
+            let moved = Moved { to_client: seconds << 20, from_client: 0 };
+            let reading =
+                Reading { bytes: 0, is_blocked: false, has_long_tail, moved, newly_delivered: 0 };
+            let sockets = Sockets { client: Some(reading), ..Sockets::default() };
+            let now = start + std::time::Duration::from_secs(seconds);
+            let candidate = holder.measure(sockets, None, now);
+            (candidate.wait, candidate.progress.credit_until > now)
+        };
+        measure(0, true);
+        holder.state().is_restarted = true;
+        assert_eq!(measure(20, true), (Wait::ClientReads, true));
+        assert_eq!(measure(21, false), (Wait::Request, false));
+    }
 
     #[tokio::test]
     async fn a_connection_keeps_its_reserve_until_its_worker_has_seen_it() {

@@ -74,6 +74,8 @@ struct State {
 pub(super) struct Reading {
     pub bytes: usize,
     pub is_blocked: bool,
+    /// True if the kernel has yet to send a part of a long transfer, which may be its last MiBs.
+    pub has_long_tail: bool,
     pub moved: Moved,
     /// Bytes that the peer has acknowledged since the last reading.
     pub newly_delivered: u64,
@@ -112,6 +114,8 @@ impl Gauge {
         Some(Reading {
             bytes: state.buffer_bytes(self.side) + queues.incoming + queues.outgoing,
             is_blocked: state.is_blocked,
+            has_long_tail: state.written >= SHORT_QUEUE_UNTIL
+                && state.written - state.delivered > NOTABLE_BYTES as u64,
             moved: Moved { to_client: state.delivered, from_client: state.received },
             newly_delivered: state.delivered - before,
         })
