@@ -57,6 +57,8 @@ fn the_built_in_proxy_serves_beside_traefik_while_something_needs_it() {
     kubectl("create ingress named --class traefik --rule 'named.test/*=site:80'");
     answers("site", "other.test");
     answers("traefik", "named.test");
+    kubectl("create ingress wide --class traefik --rule '*.wide.test/*=site:80'");
+    answers("traefik", "a.wide.test");
 
     kubectl(
         r#"-n kube-system patch service traefik -p '{"spec": {"externalTrafficPolicy": "Local"}}'"#,

@@ -53,9 +53,11 @@ pub struct Sharing {
     pub ingresses: BTreeSet<String>,
     /// The hosts that Traefik's routes name. No wildcard and no rule for all hosts takes them.
     pub hosts: BTreeSet<String>,
-    /// Those of them that an Ingress of the built-in proxy has too.
+    /// Hosts of `ingresses` whose plain HTTP stays Traefik's, which refuses or redirects it.
+    pub secure_hosts: BTreeSet<String>,
+    /// The hosts of Traefik that an Ingress of the built-in proxy has too.
     pub contested: BTreeSet<String>,
-    /// Traefik's objects with defaults for TLS, which do not reach `ingresses`.
+    /// Traefik's objects and options for many hosts, such as guards and defaults for TLS, which do not reach `ingresses`.
     pub defaults: BTreeSet<String>,
 }
 

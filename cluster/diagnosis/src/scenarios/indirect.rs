@@ -220,3 +220,20 @@ fn nothing_is_lost_to_traefik_without_a_word() {
         mentions(&shop, words.unwrap_or_default(), words.is_some());
     }
 }
+
+#[test]
+fn an_internal_class_is_not_private_beside_another() {
+    for (other, is_told) in [("coracle.io/ingress", true), ("k8s.io/ingress-nginx", false)] {
+        let class = |controller| json!({"spec": {"controller": controller}});
+        let ingress = json!({
+            "spec": {"ingressClassName": "internal"},
+            "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}},
+        });
+        let shop = shop()
+            .with(Kind::IngressClass, "internal", class("coracle.io/ingress"))
+            .with(Kind::IngressClass, "public", class(other))
+            .spec(Kind::Ingress, "shop", json!({"ingressClassName": "public"}))
+            .with(Kind::Ingress, "admin", ingress);
+        mentions(&shop, "as public as those of public", is_told);
+    }
+}

@@ -7,7 +7,9 @@ use client::light::Pod;
 use client::{Cache, ObjectKey};
 use http_ports::{Conflict, Owner, Sharing, is_guard, is_wish};
 use kube::api::DynamicObject;
+use serde_json::Value;
 
+use super::traefik::{guards_unnamed_hosts, hosts_of};
 use crate::edge::{Config, HTTP, HTTPS};
 use crate::ingress::annotations::is_unenforced;
 use crate::ingress::classes::{class, has_our_class, is_of_traefik};
@@ -17,6 +19,9 @@ use crate::views::Service;
 
 /// Annotations of Traefik that most of its Ingresses have, and without which they work too.
 const PLAIN: [&str; 2] = ["/router.entrypoints", "/router.tls"];
+/// Parts of the names of Traefik's options that may keep clients from all routes of an entry point.
+const GUARDS: [&str; 2] = [".http.middlewares", ".http.tls.options"];
+const REDIRECTION: &str = "--entrypoints.web.http.redirections.";
 
 #[derive(Default)]
 pub struct Facts {
@@ -28,6 +33,8 @@ pub struct Facts {
     /// Traefik's Services and pods.
     pub services: Vec<Arc<Service>>,
     pub pods: Vec<Arc<Pod>>,
+    /// The names of the options of those pods, in lower case.
+    pub options: BTreeSet<String>,
     /// Its IngressRoutes and IngressRouteTCPs.
     pub routes: Vec<Arc<DynamicObject>>,
     /// Its TLSStores and TLSOptions, each with its kind.
@@ -45,7 +52,7 @@ pub fn decide(facts: &Facts) -> Owner {
     let has_gateways = facts.proxies.iter().any(|proxy| proxy.has_gateways);
     let mut settings = flags.clone();
     settings.extend(has_gateways.then(|| "--gateway".to_owned()));
-    let ours = facts.built_in_ingresses(!flags.is_empty());
+    let ours = facts.built_in_ingresses(!flags.is_empty() && !facts.guards_all_routes());
     let need = match ours.first() {
         _ if !settings.is_empty() => settings.join(", "),
         Some(ingress) => format!("the Ingress {}", ObjectKey::of(*ingress)),
@@ -67,14 +74,31 @@ pub fn decide(facts: &Facts) -> Owner {
 }
 
 impl Facts {
-    /// Those of Traefik's Services that are at the nodes' ports 80 or 443.
+    /// Those of Traefik's Services that want the nodes' port 80 or 443, where a built-in proxy listens.
     fn balancers(&self) -> impl Iterator<Item = &Arc<Service>> {
-        self.services.iter().filter(|service| {
+        let is_bound = |port: i32| {
+            let mut all = self.proxies.iter().flat_map(|proxy| &proxy.ports);
+            is_http(port) && all.any(|own| i32::from(own.bound) == port)
+        };
+        self.services.iter().filter(move |service| {
             self.has_balancer_on_nodes
                 && &*service.spec.type_ == "LoadBalancer"
                 && service.spec.load_balancer_class.is_none()
-                && service.spec.ports.iter().any(|port| is_http(port.port))
+                && service.spec.ports.iter().any(|port| is_bound(port.port))
         })
+    }
+
+    fn option(&self, part: &str) -> Option<&String> {
+        self.options.iter().find(|name| name.contains(part))
+    }
+
+    /// Then no flag takes an Ingress from Traefik: a missing certificate is the smaller loss.
+    fn guards_all_routes(&self) -> bool {
+        let asks_for_certificates = |(_, object): &(&str, Arc<DynamicObject>)| {
+            name(&**object) == "default" && object.data["spec"]["clientAuth"].is_object()
+        };
+        GUARDS.iter().any(|guard| self.option(guard).is_some())
+            || self.tls.iter().any(asks_for_certificates)
     }
 
     /// Behind the built-in proxy, Traefik sees a node's address for each client. Its allow lists would judge that one.
@@ -89,7 +113,11 @@ impl Facts {
         {
             Some("loadBalancerSourceRanges")
         } else {
-            None
+            // The proxy would not believe the balancer that Traefik trusts.
+            let trust =
+                [(".forwardedheaders.", "forwardedHeaders"), (".proxyprotocol.", "proxyProtocol")];
+            let set = trust.into_iter().find(|(part, _)| self.option(part).is_some());
+            set.map(|(_, value)| value).filter(|_| self.balancers().next().is_some())
         }
     }
 
@@ -122,31 +150,73 @@ impl Facts {
         let key = |ingress: &Ingress| ObjectKey::of(ingress).to_string();
         let taken = ours.iter().filter(|one| is_of_traefik(one, &self.classes));
         let ingresses: BTreeSet<String> = taken.map(|one| key(one)).collect();
-        let left = self.ingresses.iter().map(Arc::as_ref);
-        let left =
-            left.filter(|one| is_of_traefik(one, &self.classes) && !ingresses.contains(&key(one)));
-        let mut of_traefik: BTreeSet<String> = left.flat_map(hosts).map(str::to_owned).collect();
-        for route in
-            self.routes.iter().filter_map(|one| one.data["spec"]["routes"].as_array()).flatten()
-        {
-            of_traefik.extend(hosts_of_rule(route["match"].as_str().unwrap_or_default()));
-        }
+        let is_left =
+            |one: &&Ingress| is_of_traefik(one, &self.classes) && !ingresses.contains(&key(one));
+        let left: Vec<&Ingress> = self.ingresses.iter().map(Arc::as_ref).filter(is_left).collect();
+        let mut of_traefik: BTreeSet<String> =
+            left.iter().flat_map(|one| hosts(one)).map(str::to_owned).collect();
+        of_traefik.extend(self.routes.iter().flat_map(|one| routes(one)).flat_map(hosts_of));
+
         let is_in_front = self.balancers().next().is_some();
-        let contested = ours.iter().flat_map(|one| hosts(one));
-        let contested = contested.filter(|host| is_in_front && of_traefik.contains(*host));
+        let mut defaults = self.wide_guards(&left);
+        let has_rule_for_all =
+            |one: &&Ingress| one.spec.rules.iter().any(|rule| rule.host.is_empty());
+        let hides_guards = !defaults.is_empty() && ours.iter().any(has_rule_for_all);
+        let both = ours.iter().flat_map(|one| hosts(one)).filter(|host| of_traefik.contains(*host));
+        let contested = both.chain(hides_guards.then_some("all hosts")).filter(|_| is_in_front);
         let contested = contested.map(str::to_owned).collect();
-        let defaults = self.tls.iter().filter(|(_, object)| name(&**object) == "default");
-        let defaults =
-            defaults.map(|(kind, object)| format!("{kind} {}", ObjectKey::of(&**object))).collect();
+
+        let tls = self.tls.iter().filter(|(_, object)| name(&**object) == "default");
+        defaults.extend(tls.map(|(kind, object)| format!("{kind} {}", ObjectKey::of(&**object))));
+        let options = [GUARDS[0], ".http.tls."].into_iter().filter_map(|part| self.option(part));
+        defaults.extend(options.cloned());
         Sharing {
             is_in_front,
             ingresses,
             hosts: of_traefik,
+            secure_hosts: self.secure_hosts(ours),
             contested,
             defaults,
             ..Sharing::default()
         }
     }
+
+    /// Traefik's routes whose middlewares may apply to a host that they do not name. `left` are its Ingresses.
+    fn wide_guards(&self, left: &[&Ingress]) -> BTreeSet<String> {
+        let is_wide = |one: &Ingress| {
+            one.spec.rules.iter().any(|rule| rule.host.is_empty() || rule.host.starts_with('*'))
+        };
+        let ingresses =
+            left.iter().filter(|one| is_wide(one) && has_annotation(one, needs_traefik));
+        let own = self.routes.iter().filter(|one| routes(one).any(guards_unnamed_hosts));
+        ingresses
+            .map(|one| format!("Ingress {}", ObjectKey::of(*one)))
+            .chain(own.map(|one| format!("route {}", ObjectKey::of(&**one))))
+            .collect()
+    }
+
+    /// The hosts of `ours` at which Traefik would serve nothing over plain HTTP.
+    fn secure_hosts(&self, ours: &[&Ingress]) -> BTreeSet<String> {
+        let redirects = self.option(REDIRECTION).is_some();
+        let is_secure = |one: &&Ingress| {
+            is_of_traefik(one, &self.classes) && (redirects || has_annotation(one, asks_for_https))
+        };
+        let (secure, plain): (Vec<&Ingress>, Vec<&Ingress>) =
+            ours.iter().copied().partition(is_secure);
+        let plain: BTreeSet<&str> = plain.into_iter().flat_map(hosts).collect();
+        let secure = secure.into_iter().flat_map(hosts).filter(|host| !plain.contains(host));
+        secure.map(str::to_owned).collect()
+    }
+}
+
+fn routes(object: &DynamicObject) -> impl Iterator<Item = &Value> {
+    object.data["spec"]["routes"].as_array().into_iter().flatten()
+}
+
+fn asks_for_https(key: &str, value: &str) -> bool {
+    key.starts_with("traefik.")
+        && (key.ends_with(PLAIN[0]) && value.trim() == "websecure"
+            || key.ends_with(PLAIN[1]) && value == "true")
 }
 
 fn is_http(port: i32) -> bool {
@@ -169,12 +239,4 @@ fn needs_traefik(key: &str, value: &str) -> bool {
 
 fn hosts(ingress: &Ingress) -> impl Iterator<Item = &str> {
     ingress.spec.rules.iter().map(|rule| rule.host.as_str()).filter(|host| !host.is_empty())
-}
-
-/// The names in the matchers `Host` and `HostSNI` of a rule of Traefik.
-fn hosts_of_rule(rule: &str) -> Vec<String> {
-    let arguments = ["Host(", "HostSNI("].into_iter().flat_map(|start| rule.split(start).skip(1));
-    let names = arguments.flat_map(|rest| rest.split(')').next().unwrap_or_default().split(','));
-    let names = names.map(|name| name.trim().trim_matches(['`', '"']).to_ascii_lowercase());
-    names.filter(|name| !name.is_empty() && name != "*").collect()
 }

@@ -13,7 +13,8 @@ const MIDDLEWARES: &str = "traefik.ingress.kubernetes.io/router.middlewares";
 fn cluster(flags: &[&str], service: Value) -> Facts {
     let proxy = json!({
         "has_ingresses": true, "has_gateways": false, "node": "one", "address": "192.0.2.1",
-        "server_address": "192.0.2.1", "bridge_address": "10.42.0.1", "ports": [], "has_pool": false,
+        "server_address": "192.0.2.1", "bridge_address": "10.42.0.1", "has_pool": false,
+        "ports": [{"usual": 80, "bound": 80}],
         "own_flags": flags,
     });
     let metadata = json!({"name": "traefik", "labels": {REPLACES: "true"}});
@@ -114,4 +115,51 @@ fn a_traefik_that_needs_its_clients_addresses_never_stands_behind_the_proxy() {
         let owner = decide(&facts);
         assert!(owner.problem().is_some() && owner.is_traefik() != host_network, "{owner:?}");
     }
+}
+
+#[test]
+fn a_flag_takes_no_ingress_from_under_a_guard_of_all_routes() {
+    let mut facts = cluster(&["--acme"], json!({}));
+    add_ingress(&mut facts, "shop", Some("traefik"), "shop.test", json!({}));
+    facts.options.insert("--entrypoints.websecure.http.middlewares".to_owned());
+    assert!(sharing(&facts).ingresses.is_empty());
+    facts.options.clear();
+    let option = json!({"metadata": {"name": "default"}, "spec": {"clientAuth": {}}});
+    facts.tls.push(("TLSOption", Arc::new(of(option))));
+    assert!(sharing(&facts).ingresses.is_empty());
+}
+
+#[test]
+fn plain_http_stays_with_traefik_where_it_would_serve_none() {
+    let mut facts = cluster(&["--acme"], json!({}));
+    let secure = json!({"traefik.ingress.kubernetes.io/router.entrypoints": "websecure"});
+    add_ingress(&mut facts, "a", Some("traefik"), "a.test", secure);
+    add_ingress(&mut facts, "b", Some("traefik"), "b.test", json!({}));
+    add_ingress(&mut facts, "c", Some("nginx"), "c.test", json!({}));
+    assert!(sharing(&facts).secure_hosts.iter().eq(["a.test"]));
+    facts.options.insert("--entrypoints.web.http.redirections.entrypoint.to".to_owned());
+    assert!(sharing(&facts).secure_hosts.iter().eq(["a.test", "b.test"]));
+}
+
+#[test]
+fn a_guard_for_hosts_that_it_does_not_name_is_reported() {
+    let mut facts = cluster(&[], json!({}));
+    add_ingress(&mut facts, "rest", Some("nginx"), "", json!({}));
+    assert!(sharing(&facts).contested.is_empty());
+    let routes = json!([{"match": "PathPrefix(`/admin`)", "middlewares": [{"name": "login"}]}]);
+    let metadata = json!({"namespace": "n", "name": "admin"});
+    facts.routes.push(Arc::new(of(json!({"metadata": metadata, "spec": {"routes": routes}}))));
+    let found = sharing(&facts);
+    assert!(
+        found.contested.iter().eq(["all hosts"]) && found.defaults.iter().eq(["route n/admin"])
+    );
+}
+
+#[test]
+fn a_traefik_that_trusts_a_balancer_shares_no_port() {
+    let mut facts = cluster(&["--acme"], json!({}));
+    facts.options.insert("--entrypoints.web.forwardedheaders.trustedips".to_owned());
+    assert!(decide(&facts).problem().is_some_and(|problem| problem.contains("forwardedHeaders")));
+    facts.proxies[0].ports[0].bound = 8080;
+    assert!(!sharing(&facts).is_in_front);
 }

@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::decision::{Facts, decide};
+use super::traefik::Program;
 use crate::edge::Config;
 use crate::edge::writes::Write;
 use crate::ingress::classes::{is_packaged, owner, traefik_class};
@@ -82,9 +83,10 @@ impl Keeper {
         let ingresses: Cache<Ingress> = watch(client, Selectors::default(), wake, &stop);
         let services: Cache<Service> = watch(client, of_system(), wake, &stop);
         let pods: Cache<Pod> = watch(client, of_system(), wake, &stop);
+        let programs: Cache<Program> = watch(client, of_system(), wake, &stop);
         let routes = ROUTES.map(|kind| self.watch_kind(kind, &stop));
         let tls = TLS.map(|kind| (kind, self.watch_kind(kind, &stop)));
-        tokio::join!(ingresses.synced(), services.synced(), pods.synced());
+        tokio::join!(ingresses.synced(), services.synced(), pods.synced(), programs.synced());
         let synced = async {
             for cache in &routes {
                 cache.synced().await;
@@ -99,12 +101,15 @@ impl Keeper {
                 pods.list().iter().filter_map(|pod| Config::from_pod(pod)).collect();
             proxies.retain(|proxy| proxy.node != server.node);
             proxies.extend(server.proxy.clone());
+            let own = programs.list().into_iter().filter(|one| is_packaged(&**one));
+            let options = own.flat_map(|one| Vec::from_iter(one.options())).collect();
             let mut facts = Facts {
                 proxies,
                 ingresses: by_age(&ingresses),
                 classes: classes.clone(),
                 services: services.list().into_iter().filter(|one| is_packaged(&**one)).collect(),
                 pods: pods.list().into_iter().filter(|one| is_packaged(&**one)).collect(),
+                options,
                 routes: routes.iter().flat_map(Cache::list).collect(),
                 tls: Vec::new(),
                 has_balancer_on_nodes: server.has_balancer_on_nodes,

@@ -10,5 +10,6 @@ mod decision;
 #[cfg(test)]
 mod decision_test;
 mod keeper;
+mod traefik;
 
 pub use keeper::{Server, keep};

@@ -28,6 +28,27 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
     ingresses.retain(|it| annotation(it, "canary").is_none() && !has_other_controller(context, it));
     ingresses.order_by_key(|it| std::cmp::Reverse(context.age(it)));
     shadowed(context, &ingresses, findings);
+    findings.extend(classes_at_one_address(context));
+}
+
+/// People keep applications private by a second class, whose controller has another address.
+fn classes_at_one_address(context: &Context) -> Option<Finding> {
+    let classes = context.state.all(Kind::IngressClass);
+    let own: Vec<&Value> = classes
+        .filter(|it| text(it, "/spec/controller").starts_with("coracle."))
+        .filter(|it| context.state.all(Kind::Ingress).any(|one| class(one) == Some(name(it))))
+        .collect();
+    let is_private =
+        |it: &Value| ["internal", "private"].iter().any(|word| name(it).contains(word));
+    let (private, public) =
+        (own.iter().find(|it| is_private(it))?, own.iter().find(|it| !is_private(it))?);
+    let message = format!(
+        "its Ingresses are as public as those of {}; the built-in proxy serves all classes at the same addresses; \
+         give them nginx.ingress.kubernetes.io/allowlist-source-range",
+        name(public)
+    );
+    let subject = Reference::to(Kind::IngressClass, private);
+    Some(context.finding(Rank::Warning, &subject, "SharedAddress", &message))
 }
 
 pub fn annotation<'a>(ingress: &'a Value, name: &str) -> Option<&'a str> {

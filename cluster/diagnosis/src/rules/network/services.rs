@@ -200,7 +200,8 @@ fn dangling_alias(context: &Context, service: &Value) -> Option<Finding> {
 }
 
 fn without_address(context: &Context, service: &Value) -> Option<Finding> {
-    if service["spec"]["type"] != "LoadBalancer" || has_address(service) {
+    let has_own = !elements(&service["spec"]["externalIPs"]).is_empty();
+    if service["spec"]["type"] != "LoadBalancer" || has_address(service) || has_own {
         return None;
     }
     let told = context.events(service).first().map(|event| text(event, "/message"));

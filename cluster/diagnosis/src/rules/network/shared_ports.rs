@@ -12,6 +12,7 @@ use crate::{Kind, Rank, Reference, State};
 
 /// Hosts or Ingresses in one message.
 const MAX_NAMES: usize = 3;
+const UNENFORCED: &str = "UnenforcedRestriction";
 
 pub fn owner_of_ports(state: &State) -> Owner {
     Owner::from_classes(state.all(Kind::IngressClass))
@@ -41,7 +42,7 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
                 &message,
             ));
         }
-        if let Some(message) = unapplied_defaults(context, sharing) {
+        if let Some(message) = unapplied_defaults(sharing) {
             findings.push(context.finding(Rank::Warning, &subject, "DefaultsNotApplied", &message));
         }
     }
@@ -50,7 +51,8 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
             && let Some((reason, message)) = loss(ingress, &owner)
         {
             let subject = Reference::to(Kind::Ingress, ingress);
-            findings.push(context.finding(Rank::Warning, &subject, reason, &message));
+            let rank = if reason == UNENFORCED { Rank::Configuration } else { Rank::Warning };
+            findings.push(context.finding(rank, &subject, reason, &message));
         }
     }
 }
@@ -75,13 +77,15 @@ fn loss(ingress: &Value, owner: &Owner) -> Option<(&'static str, String)> {
     let is_taken = owner.takes(namespace(ingress), name(ingress));
     let advice = "set spec.ingressClassName to nginx, or remove the annotation";
     if let Some((key, _)) = find(is_guard) {
-        let place = if is_taken { " at the agents and at its node ports" } else { "" };
+        // A handshake without a server name reaches Traefik even behind the built-in proxy.
+        let place = if is_taken { " to clients that go round the built-in proxy" } else { "" };
         return Some((
-            "UnenforcedRestriction",
+            UNENFORCED,
             format!("Traefik serves it without its guard{place}; it ignores {key}; {advice}"),
         ));
     }
-    if is_taken {
+    // Otherwise the Ingress publishes Traefik's own addresses.
+    if is_taken && !matches!(owner, Owner::Shared(Sharing { is_in_front: false, .. })) {
         return None;
     }
     let has_acme = matches!(owner, Owner::Shared(sharing) if sharing.flags.iter().any(|flag| flag == "--acme"));
@@ -120,24 +124,9 @@ fn contested(context: &Context, sharing: &Sharing) -> Option<String> {
 }
 
 /// The settings that Traefik has for all its routes, and that its Ingresses lack while the built-in proxy serves them.
-fn unapplied_defaults(context: &Context, sharing: &Sharing) -> Option<String> {
-    let is_traefik = |pod: &&Value| {
-        [http_ports::AWAITS, REPLACES]
-            .iter()
-            .any(|label| pod["metadata"]["labels"][*label].is_string())
-    };
-    let pods = context.state.within(Kind::Pod, "kube-system").filter(is_traefik);
-    let containers = pods.flat_map(|pod| elements(&pod["spec"]["containers"]));
-    let arguments =
-        containers.flat_map(|container| elements(&container["args"])).filter_map(Value::as_str);
-    let mut names = arguments.filter_map(|argument| argument.split('=').next());
-    let of_entry_points = names.find(|name| {
-        let name = name.to_ascii_lowercase();
-        [".http.middlewares", ".http.redirections.", ".http.tls."]
-            .iter()
-            .any(|part| name.contains(part))
-    });
-    let default = of_entry_points.or(sharing.defaults.first().map(String::as_str))?;
+fn unapplied_defaults(sharing: &Sharing) -> Option<String> {
+    let defaults = Vec::from_iter(sharing.defaults.iter().map(String::as_str).take(MAX_NAMES));
+    let default = (!defaults.is_empty()).then(|| defaults.join(" and "))?;
     let ingresses: Vec<&str> =
         sharing.ingresses.iter().map(String::as_str).take(MAX_NAMES).collect();
     (!ingresses.is_empty()).then(|| {
