@@ -117,6 +117,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             ["go", *upstream("etcd", "kube-apiserver")],
             needs_root=False,
         ),
+        Trial("search", [HERE / "search/run", binary, "--busy", f"--logs={logs}/search"], ["setpriv"], needs_root=False),
         verdicts("verdicts", "kube-apiserver"),
         verdicts("verdicts-oldest", "kube-apiserver-1.34", "--minor=34"),
         Trial(
