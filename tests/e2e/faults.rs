@@ -55,10 +55,12 @@ fn requests_meet_only_the_faults_that_kubernetes_has() {
     let cluster = TestCluster::start(&["--level", "api"]);
     set(
         &cluster,
-        "{fault: throttle, name: a}, {fault: lostAnswer, name: b}, {fault: conflict}, \
-         {fault: staleList}",
+        "{fault: throttle, name: a}, {fault: error, name: a, nth: 2}, \
+         {fault: lostAnswer, name: b}, {fault: conflict}, {fault: staleList}",
     );
-    assert!(create(&cluster, "a").err().contains("TooManyRequests"));
+    // kubectl's own words, for an answer that is no Status.
+    assert!(create(&cluster, "a").err().contains("(TooManyRequests): the server has received"));
+    assert!(create(&cluster, "a").err().contains("from server: etcdserver: leader changed"));
     create(&cluster, "a").ok();
     assert!(create(&cluster, "b").err().contains("Timeout"));
     assert_eq!(names(&cluster, ""), ["a", "b"]);
@@ -97,14 +99,54 @@ fn a_watch_lags_is_cut_and_expires() {
         let object = |line| serde_json::from_str::<Value>(line).expect("an event")["object"].take();
         events.lines().map(object).collect()
     };
+    let started = Instant::now();
+    let cut = watch("{fault: lag, duration: 1s}, {fault: cut, nth: 2}");
+    // A busy machine only adds to it.
+    assert!(started.elapsed() >= Duration::from_secs(1));
+
     let expired = watch("{fault: expire, name: c}");
     assert_eq!(expired[0]["metadata"]["name"], "b");
     assert_eq!((expired.len(), &expired[1]["code"]), (2, &Value::from(410)));
+    assert_eq!(cut, expired[..1]);
+}
 
-    let started = Instant::now();
-    assert_eq!(watch("{fault: lag, duration: 1s}, {fault: cut, nth: 2}"), expired[..1]);
-    // A busy machine only adds to it.
-    assert!(started.elapsed() >= Duration::from_secs(1));
+#[test]
+fn an_expired_version_stays_expired_for_its_user_and_resource() {
+    let cluster = TestCluster::start(&["--level", "api"]);
+    let get = |query: &str| cluster.controller(&["get", "--raw", &format!("{MAPS}?{query}")]);
+    let text =
+        |list: &Value, field: &str| list["metadata"][field].as_str().expect(field).to_owned();
+    // The cut ends a watch that is served, with no event.
+    let watch = |version: &str, rules: &str| {
+        set(&cluster, rules);
+        get(&format!("watch=true&resourceVersion={version}")).ok()
+    };
+    for name in ["a", "b"] {
+        create(&cluster, name).ok();
+    }
+    let page = get("limit=1").json();
+    let old = text(&page, "resourceVersion");
+    create(&cluster, "c").ok();
+    assert!(watch(&old, "{fault: expire}").contains("too old"));
+    assert!(watch(&old, "{fault: cut}").contains("too old"));
+
+    let exact = format!("resourceVersion={old}&resourceVersionMatch=Exact");
+    for query in [&exact, &format!("limit=1&continue={}", text(&page, "continue"))] {
+        assert!(get(query).err().contains("(Expired)"), "{query}");
+        let path = format!("{MAPS}?{query}");
+        cluster.kubectl_with(&cluster.kubeconfig, &["get", "--raw", &path], "").ok();
+    }
+    cluster.controller(&["get", "--raw", &format!("/api/v1/secrets?{exact}")]).ok();
+
+    // An informer lists again from its last version, and watches from the list's.
+    let new = text(&get(&format!("resourceVersion={old}")).json(), "resourceVersion");
+    create(&cluster, "d").ok();
+    assert_eq!(watch(&new, "{fault: cut}").trim(), "");
+    set(&cluster, "{fault: staleList, behind: 3}");
+    let stale = get("resourceVersion=0").json();
+    assert_eq!(stale["items"].as_array().map(Vec::len), Some(1));
+    assert_eq!(watch(&text(&stale, "resourceVersion"), "{fault: cut}").trim(), "");
+    assert!(watch(&old, "{fault: cut}").contains("too old"));
 }
 
 /// `coracle run FLAGS` around the controller and a suite.

@@ -4,7 +4,7 @@
 //! task-local, to which the gate and the registry add. Only faults that Kubernetes can show have a form here.
 
 use std::borrow::Cow;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
@@ -12,6 +12,7 @@ use bytes::Bytes;
 use resources::Status;
 use tokio::time::Instant;
 
+use crate::expiry::{Expiries, Reader};
 use crate::permission::Decision;
 use crate::request::{Attributes, Path};
 
@@ -23,6 +24,17 @@ pub const CLIENT_LEFT: u16 = 499;
 pub struct Interception {
     pub injector: Arc<dyn Injector>,
     pub observer: Arc<dyn Observer>,
+    expiries: Arc<Mutex<Expiries>>,
+}
+
+impl Interception {
+    pub fn new(injector: Arc<dyn Injector>, observer: Arc<dyn Observer>) -> Self {
+        Self { injector, observer, expiries: Arc::default() }
+    }
+
+    pub(crate) fn expiries(&self) -> MutexGuard<'_, Expiries> {
+        self.expiries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// A value of the observer's, which is dropped at the end of some work.
@@ -80,7 +92,7 @@ pub struct BeforeEvent {
 pub enum WatchEnd {
     /// The stream closes, and the client resumes.
     Cut,
-    /// An error with the code 410, after which the client lists again.
+    /// An error with the code 410. The versions before the event stay too old for this user and resource.
     Expired,
 }
 
@@ -108,6 +120,16 @@ pub struct Request {
     /// True for a list, or a watch with initial events, that accepts any state from a resourceVersion on. False for
     /// components.
     pub may_be_stale: bool,
+}
+
+impl Request {
+    pub(crate) fn reader(&self) -> Reader {
+        Reader {
+            user: self.user.clone(),
+            group: self.group.clone(),
+            resource: self.resource.clone(),
+        }
+    }
 }
 
 /// A change that a request made in the store.
@@ -162,7 +184,7 @@ struct Recording {
     begun: Instant,
     exchange: Mutex<Exchange>,
     guard: OnceLock<Option<Guard>>,
-    /// The revision of a watch's initial events, if they are stale.
+    /// The revision of a list, or of a watch's initial events, if it is stale.
     stale_revision: OnceLock<i64>,
 }
 
@@ -272,6 +294,13 @@ pub(crate) fn set_stale_revision(revision: i64) {
 
 pub(crate) fn stale_revision() -> Option<i64> {
     RECORDING.try_with(|recording| recording.stale_revision.get().copied()).ok()?
+}
+
+/// Returns the oldest revision that the running request may read, if a fault has made `revision` too old for it.
+pub(crate) fn oldest_if_expired(revision: i64) -> Option<i64> {
+    // The server has chosen the revision of a stale read.
+    let (interception, request) = target().filter(|_| stale_revision().is_none())?;
+    interception.expiries().oldest_if_expired(&request.reader(), revision)
 }
 
 /// The running request with its hook; `None` if it can have no faults.

@@ -8,7 +8,7 @@
 //! | handlers | `listener`, `chain`, `rest` |
 //! | their shared state | `call`, `state`, `watch`, `filter`, `authn`, `authz`, `audit`, `flow_control` |
 //! | objects | `registry`, `journal`, `admission`, `kinds`, `api_service`, `table`, `cache` |
-//! | types | `permission`, `negotiation`, `encryption`, `response`, `request`, `intercept` |
+//! | types | `permission`, `negotiation`, `encryption`, `response`, `request`, `expiry`, `intercept` |
 //!
 //! A request reaches `apiserver` through [`auxiliary::AuxiliaryHandlers`], [`registry::DynamicAdmission`],
 //! [`permission::Authorizer`], [`encryption::Keyring`] and [`cache::Decrypt`]. The registry's writes return boxed
@@ -26,6 +26,7 @@ pub mod chain;
 pub mod clock;
 pub mod compaction;
 pub mod encryption;
+mod expiry;
 mod filter;
 pub mod flow_control;
 pub mod intercept;

@@ -235,7 +235,7 @@ impl Observer for Stall {
 #[tokio::test]
 async fn a_request_that_runs_out_of_time_keeps_its_warnings() {
     let world = World::new().await;
-    world.server.intercept(Interception { injector: Arc::new(Stall), observer: Arc::new(Stall) });
+    world.server.intercept(Interception::new(Arc::new(Stall), Arc::new(Stall)));
     // Faults spare the clients in this process, unless they act as somebody else.
     let headers = [
         (HeaderName::from_static("impersonate-user"), "jane"),

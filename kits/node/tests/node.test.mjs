@@ -21,7 +21,7 @@ test("the controller meets faults and is in the report", async (t) => {
   t.after(cluster.stop);
   await cluster.setRules({ faults: [{ fault: "error", resource: "widgets", times: "always" }] });
   assert.match(kubectl(cluster.kubeconfig, "get widgets"), /No resources found/);
-  assert.match(kubectl(cluster.controllerKubeconfig, "get widgets"), /InternalError/);
+  assert.match(kubectl(cluster.controllerKubeconfig, "get widgets"), /leader changed/);
   await cluster.clearRules();
   assert.match(kubectl(cluster.controllerKubeconfig, "get widgets"), /No resources found/);
   await cluster.waitUntilQuiet();

@@ -1,15 +1,18 @@
 //! The steps of the chain that only a server with an [`Interception`] has.
 
-use http::Method;
+use axum::body::Body;
+use http::header::CONTENT_TYPE;
+use http::{HeaderValue, Method, Response};
 use objects::decode::{Format, decode};
 use objects::fields::text;
+use resources::Status;
 use serde_json::Value;
 
 use crate::call::Call;
 use crate::intercept::{self, Interception, Request, note};
 use crate::negotiation::PatchType;
 use crate::request::{Path, Query, target};
-use crate::response::Reply;
+use crate::response::{PLAIN_TEXT, Reply, status_response};
 use crate::rest;
 use crate::state::State;
 
@@ -37,9 +40,10 @@ pub async fn admit(state: &State) {
 
 /// As [`rest::serve`], with the faults that the injector asks for.
 pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
-    let Some((Interception { injector, .. }, mut request)) = intercept::target() else {
+    let Some((interception, mut request)) = intercept::target() else {
         return serve_noting(&call, warnings).await;
     };
+    let injector = &interception.injector;
     complete(&mut request, &call);
     note(|exchange| exchange.request = request.clone());
     let before = call.state.stopping.run_until_cancelled(injector.before(&request)).await;
@@ -47,7 +51,11 @@ pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
     if before.behind > 0 && request.may_be_stale {
         read_earlier(&mut call, &request, before.behind);
     }
+    if let (None, Some(revision)) = (&before.refusal, intercept::stale_revision()) {
+        interception.expiries().note_stale_list(&request.reader(), revision);
+    }
     let injected = match before.refusal {
+        Some(refusal) if refusal.code == 429 => return Ok(throttled(&refusal)),
         Some(refusal) => refusal,
         None => {
             let reply = serve_noting(&call, warnings).await;
@@ -59,6 +67,14 @@ pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
         }
     };
     Err(injected)
+}
+
+/// Upstream's flow control answers in plain text, on which a client fails that expects a Status.
+fn throttled(refusal: &Status) -> Response<Body> {
+    let mut response =
+        status_response(refusal).map(|_| Body::from(format!("{}\n", refusal.message)));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(PLAIN_TEXT));
+    response
 }
 
 fn has_written() -> bool {
@@ -144,8 +160,9 @@ fn read_earlier(call: &mut Call, request: &Request, changes: usize) {
     let Some(oldest) = oldest_accepted(&request.verb, &call.query) else { return };
     let revision =
         kind.cache.revision_before(changes).max(registry.reflector.compacted()).max(oldest).max(1);
+    intercept::set_stale_revision(revision);
     if request.verb == "watch" {
-        return intercept::set_stale_revision(revision);
+        return;
     }
     call.query.set("resourceVersion", &revision.to_string());
     call.query.set("resourceVersionMatch", "Exact");

@@ -98,6 +98,9 @@ async fn stored_page(
         kind.cache.check_not_retired()?;
         return Ok(page(&kind.cache, &newest, filter, options));
     };
+    if crate::intercept::oldest_if_expired(revision).is_some() {
+        return Err(expired(&options.at));
+    }
     registry.wait_for(revision).await?;
     if revision >= registry.reflector.compacted()
         && let Some(snapshot) = kind.cache.snapshot_at(revision, &interest)

@@ -110,6 +110,9 @@ async fn begin(
                     "resource version {revision} is from a store that was replaced ({current})"
                 )));
             }
+            if let Some(oldest) = crate::intercept::oldest_if_expired(revision) {
+                return Err(Status::too_old_resource_version(revision, oldest));
+            }
             let found = kind.cache.cursor_after(revision);
             let (cursor, has_unread) = found
                 .map_err(|lagged| Status::too_old_resource_version(revision, lagged.oldest))?;

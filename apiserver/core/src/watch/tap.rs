@@ -30,6 +30,9 @@ impl Tap {
             self.request.name = entry.name().to_owned();
         }
         let faults = self.interception.injector.event(&self.request);
+        if faults.end == Some(WatchEnd::Expired) {
+            self.interception.expiries().expire(self.request.reader(), change.revision);
+        }
         (base::time::deadline(self.seen.1, faults.lag), faults.end)
     }
 

@@ -151,7 +151,7 @@ impl Controls {
         let (admin, resources) = (run::api::admin(&connector), Box::new(apiserver.resources()));
         setup.faults.attach(Surroundings { recorder: recorder.clone(), admin, resources });
         let (injector, observer) = (setup.faults.clone(), Arc::new(recorder.clone()));
-        apiserver.intercept(Interception { injector, observer });
+        apiserver.intercept(Interception::new(injector, observer));
         routes.push(recorder.routes());
         let controls =
             run_process::control::mount(routes).layer(DefaultBodyLimit::max(MAX_BODY_BYTES));

@@ -329,7 +329,8 @@ fn refusal(rule: &FaultRule) -> Status {
             Status::unavailable("the server is currently unable to handle the request")
         }
         (_, Some(504)) => Status::request_timeout(),
-        _ => Status::internal("etcdserver: leader changed"),
+        // Upstream passes etcd's errors on without a reason.
+        _ => Status::new(500, Reason::Unknown, "etcdserver: leader changed"),
     };
     match rule.retry_after.or((rule.fault == Fault::Throttle).then_some(RETRY_AFTER)) {
         Some(seconds) => status.retry_after(seconds),
