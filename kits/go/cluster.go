@@ -93,7 +93,8 @@ type Cluster struct {
 	clock      *Clock
 }
 
-// New starts a cluster that ends with the test. If the test fails, its output has the cluster's log.
+// New starts a cluster that ends with the test. If the test fails, its output has the summary that
+// `coracle run` prints, and the cluster's log.
 func New(t testing.TB, options Options) *Cluster {
 	t.Helper()
 	cluster, err := Start(t.Context(), options)
@@ -101,6 +102,13 @@ func New(t testing.TB, options Options) *Cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		if t.Failed() {
+			// The test's context has ended by now, and the test may have stopped the cluster.
+			summary, err := cluster.Command(context.Background(), "", "report", "-o", "summary")
+			if err == nil && len(summary) > 0 {
+				t.Logf("summary of the cluster:\n%s", summary)
+			}
+		}
 		if err := cluster.Stop(); err != nil {
 			t.Error(err)
 		}

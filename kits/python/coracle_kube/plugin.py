@@ -1,11 +1,14 @@
 """The fixtures and the marker that pytest loads when this package is installed."""
 
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
 from .cluster import Cluster, Options
+from .error import Error
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -38,9 +41,14 @@ def coracle_session(coracle_options: Options) -> Iterator[Cluster]:
 
 # The old form of a wrapper, since a plug-in that an older pytest cannot load would break all of its runs.
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Adds the logs of a test's clusters to the output that pytest shows if the test fails."""
-    yield
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, Any, None]:
+    """Adds the summaries and logs of a test's clusters to the output that pytest shows if the test fails."""
+    outcome = yield
     for name, value in getattr(item, "funcargs", {}).items():
-        if isinstance(value, Cluster):
-            item.add_report_section("call", f"log of {name}", value.log())
+        if not isinstance(value, Cluster):
+            continue
+        if outcome.excinfo:
+            # The test may have stopped its cluster.
+            with suppress(Error):
+                item.add_report_section("call", f"summary of {name}", value.command("report", "-o", "summary"))
+        item.add_report_section("call", f"log of {name}", value.log())

@@ -29,7 +29,7 @@ def test_the_controller_meets_faults_and_is_in_the_report(coracle: Cluster) -> N
     as_controller = f"get widgets --kubeconfig={coracle.controller_kubeconfig}"
     coracle.set_rules({"faults": [{"fault": "error", "resource": "widgets", "times": "always"}]})
     assert "No resources found" in kubectl("get widgets")
-    assert "InternalError" in kubectl(as_controller)
+    assert "leader changed" in kubectl(as_controller)
     coracle.clear_rules()
     assert "No resources found" in kubectl(as_controller)
     coracle.wait_until_quiet()
@@ -84,10 +84,23 @@ def test_the_variable_comes_before_the_wheel_and_that_before_path(
     assert find_binary() == "/my/coracle"
 
 
-def test_a_failed_test_shows_the_log_of_its_cluster(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None:
+FAILING_TESTS = """
+import subprocess
+
+def test_is_refused(coracle_session):
+    subprocess.run(["kubectl", "--cache-dir=", "create", "configmap", "No_Name"], check=True)
+
+def test_has_stopped(coracle):
+    coracle.stop()
+    assert not "its own failure"
+"""
+
+
+def test_a_failed_test_shows_what_its_cluster_saw(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CORACLE_LOG_LEVEL", "debug")
-    pytester.makepyfile("def test_fails(coracle_session): assert not coracle_session.server")
-    pytester.runpytest().stdout.fnmatch_lines(["*log of coracle_session*", "*1 failed*"])
+    pytester.makepyfile(FAILING_TESTS)
+    summary = ["*summary of coracle_session*", "Refused requests", "*create*configmaps*422*"]
+    pytester.runpytest().stdout.fnmatch_lines([*summary, "*log of coracle_session*", "E*own failure*", "*2 failed*"])
 
 
 OPERATOR_TESTS = """

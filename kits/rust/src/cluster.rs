@@ -139,6 +139,22 @@ impl Cluster {
     }
 }
 
+/// Adds the summary of `coracle run` to the output of a test that panics.
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            return;
+        }
+        let mut command = std::process::Command::new(&self.binary);
+        command.args(["test", "report", "-o", "summary"]).env("KUBECONFIG", self.kubeconfig());
+        if let Ok(output) = command.output()
+            && !output.stdout.is_empty()
+        {
+            eprint!("summary of the cluster:\n{}", String::from_utf8_lossy(&output.stdout));
+        }
+    }
+}
+
 /// Reads by position, because the cluster writes at the offset that it shares with this handle.
 fn read_log(file: &File) -> io::Result<String> {
     let mut text = vec![0; file.metadata()?.len() as usize];

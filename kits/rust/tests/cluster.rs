@@ -94,3 +94,17 @@ async fn the_default_is_never_another_cluster() {
     assert_eq!(default(), "/dev/null");
     assert!(kube::Config::infer().await.is_err());
 }
+
+#[tokio::test]
+async fn a_test_that_panics_shows_the_summary_of_its_cluster() {
+    if std::env::var_os("FAILING_TEST").is_some() {
+        let cluster =
+            Cluster::start(Options { level: Some(Level::Api), ..options() }).await.unwrap();
+        kubectl(cluster.controller_kubeconfig(), "create configmap No_Name").ok();
+        return;
+    }
+    let mut itself = std::process::Command::new(std::env::current_exe().unwrap());
+    itself.args(["--nocapture", "a_test_that_panics"]).env("FAILING_TEST", "1");
+    let failed = tests::run(&mut itself, "");
+    assert!(failed.stderr.contains("summary of the cluster:\nRefused requests"), "{failed:?}");
+}

@@ -21,6 +21,9 @@ enum Form {
     Html,
     /// The smallest roles that would have sufficed, with their bindings
     Role,
+    /// What `coracle run` prints after a failure; the kits add it to a failed test
+    #[value(hide = true)]
+    Summary,
 }
 
 impl Form {
@@ -30,6 +33,7 @@ impl Form {
             Self::Json => Ok(serde_json::to_string_pretty(report)? + "\n"),
             Self::Html => html::page(report),
             Self::Role => role::yaml(report),
+            Self::Summary => Ok(text::summary(report)),
         }
     }
 }
