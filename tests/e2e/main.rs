@@ -76,6 +76,7 @@ mod rootless;
 mod rootless_volumes;
 mod runtimes;
 mod saved_states;
+mod search;
 mod security;
 mod servers;
 mod services;

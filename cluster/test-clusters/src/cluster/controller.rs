@@ -72,6 +72,7 @@ impl Controller {
                 Some(crash) = self.crashes.recv() => {
                     self.kill().await?;
                     self.note(cluster, None, Duration::ZERO)?;
+                    cluster.running.faults.polls.note_crash();
                     // The request is gone as a rule, with its connection.
                     crash.send(()).unwrap_or_default();
                     continue;

@@ -186,6 +186,7 @@ impl Running {
             fired: faults.fired(),
             idle: faults.idle(),
             sites: faults.sites(),
+            has_needed_patience: faults.polls.has_held(),
             report,
             ..Outcome::default()
         }

@@ -21,12 +21,8 @@ use super::start::TestCluster;
 use super::{OpenBackup, Setup, TestClusterOptions};
 use crate::faults::{Fault, Faults};
 use crate::report::{Downtime, output_file};
-use crate::seeds::{Inventory, Outcome, Search, SuiteOptions, Trial};
+use crate::seeds::{Order, Outcome, Search, SuiteOptions, Trial, settle};
 use crate::suite;
-
-/// A controller counts as done after this time without a request. A patient run waits longer.
-const SETTLED: Duration = Duration::from_millis(300);
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub struct RunArguments {
@@ -159,21 +155,10 @@ impl RunArguments {
             failure = cluster.failed() => return Err(failure.context("the cluster has failed")),
         };
         let running = &cluster.running;
-        if trial.is_none() || self.controller.is_none() {
+        if self.controller.is_none() || (trial.is_none() && self.suite.report.is_none()) {
             return Ok(Outcome { code, ..running.outcome() });
         }
-        let at_end = Inventory::of(&running.states.objects().await?);
-        running.faults.set(Vec::new());
-        running.faults.polls.until_recovered().await;
-        running.recorder.is_quiet(SETTLED, SETTLE_TIMEOUT).await;
-        let settled = Inventory::of(&running.states.objects().await?);
-        Ok(Outcome {
-            code,
-            has_grown_late: settled.has_more_than(&at_end),
-            has_given_up: running.faults.polls.awaits_retry(),
-            inventory: Some(settled),
-            ..running.outcome()
-        })
+        settle(running, code, trial.map_or(&Order::default(), |trial| &trial.order)).await
     }
 }
 

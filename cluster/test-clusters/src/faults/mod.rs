@@ -11,5 +11,6 @@ mod shrink;
 
 pub use self::draw::draw;
 pub use self::injector::{Crash, Faults, Fired, Site, Surroundings};
+pub use self::polls::{MAX_INTERVAL, Patience};
 pub use self::rule::{Fault, FaultRule, Occasion};
 pub use self::shrink::shrink;

@@ -2,23 +2,29 @@
 //!
 //! They serve twice. A test that polls is not blocked in a write, so a write that is held meanwhile is the
 //! controller's, even if both share a connection. And a test whose poll is held waits longer than it meant to.
+//!
+//! A poll is held only when the test is about to give up. An earlier hold would delay the test's next write, and so
+//! remove the race that the run is meant to repeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use apiserver::intercept::Request;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Longest pause between two reads of one path that count as polling.
-const MAX_INTERVAL: Duration = Duration::from_secs(3);
+pub const MAX_INTERVAL: Duration = Duration::from_secs(3);
 /// Time for a controller that reads without a cache to finish what it was doing when the test began to write.
 const SETTLING: Duration = Duration::from_millis(200);
 /// Wait for a poll. Few tests poll less often than once a second.
 const POLL_TIMEOUT: Duration = Duration::from_millis(1200);
 /// Time that a controller gets after its last fault or retry: client-go lists again within two seconds.
 const RECOVERY: Duration = Duration::from_secs(5);
+/// For this long, each write of the controller extends a wait for it. A loop would do so without end.
+const EXTENSION: Duration = Duration::from_secs(15);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Paths beyond this make the old ones go.
 const MAX_PATHS: usize = 4096;
@@ -33,19 +39,41 @@ pub struct Polls {
     held: watch::Sender<()>,
     /// Changes at each poll.
     polled: watch::Sender<()>,
-    /// Longest wait for a controller to recover. Unset if polls are never held.
-    patience: OnceLock<Duration>,
+    /// Unset if polls are never held.
+    patience: OnceLock<Patience>,
+}
+
+/// The waits of a run that tells a late controller from a broken one.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Patience {
+    /// Longest wait for the controller to recover.
+    pub limit: Duration,
+    /// A poll is held once the test has repeated it for this long.
+    pub hold_after: Option<Duration>,
 }
 
 #[derive(Default)]
 struct State {
-    reads: BTreeMap<Key, Instant>,
+    reads: BTreeMap<Key, Series>,
     /// Requests that a fault has failed, and that have not come again.
     failed: BTreeSet<Key>,
     /// The failed requests whose answer was lost.
     stored: BTreeSet<Key>,
-    /// Time of the last fault, or of the retry after it.
+    /// Time of the last fault, or of the last step of the recovery.
     disturbed: Option<Instant>,
+    /// Start of the last wait for the controller.
+    awaited: Option<Instant>,
+    /// True from a crash to the controller's next request.
+    is_down: bool,
+    has_held: bool,
+}
+
+/// The reads of one path since the test's last write to that resource.
+struct Series {
+    resource: String,
+    namespace: String,
+    first: Instant,
+    last: Instant,
 }
 
 fn key(request: &Request) -> Key {
@@ -53,7 +81,7 @@ fn key(request: &Request) -> Key {
 }
 
 impl Polls {
-    pub fn be_patient(&self, patience: Duration) {
+    pub fn be_patient(&self, patience: Patience) {
         self.patience.get_or_init(|| patience);
     }
 
@@ -66,13 +94,26 @@ impl Polls {
         }
     }
 
-    /// Notes a request. With patience, a test's poll is held until the controller has had time to recover.
+    pub fn note_crash(&self) {
+        self.state().is_down = true;
+    }
+
+    /// Notes a request. With patience, a test's last poll is held until the controller has had time to recover.
     pub async fn admit(&self, request: &Request, may_be_tests: bool) {
-        if self.state().is_poll(request) && may_be_tests {
-            self.polled.send_replace(());
-            let _held = self.held.subscribe();
-            self.until_recovered().await;
+        let Some(waited) = self.state().note(request, may_be_tests) else { return };
+        self.polled.send_replace(());
+        let Some(patience) = self.patience.get() else { return };
+        if request.is_component || patience.hold_after.is_none_or(|after| waited < after) {
+            return;
         }
+        let _held = self.held.subscribe();
+        self.state().has_held = true;
+        self.begin_wait();
+        let begun = Instant::now();
+        while begun.elapsed() < patience.limit && self.is_recovering(patience.limit) {
+            sleep(CHECK_INTERVAL).await;
+        }
+        self.state().reads.remove(&key(request));
     }
 
     /// A controller may see in its cache that a write was stored, and so need not repeat it.
@@ -88,12 +129,27 @@ impl Polls {
         !state.failed.is_subset(&state.stored)
     }
 
-    /// Returns at once without patience.
-    pub async fn until_recovered(&self) {
-        let (Some(&patience), begun) = (self.patience.get(), Instant::now()) else { return };
-        while begun.elapsed() < patience && self.state().is_recovering(patience) {
-            sleep(CHECK_INTERVAL).await;
-        }
+    pub fn has_held(&self) -> bool {
+        self.state().has_held
+    }
+
+    pub fn is_down(&self) -> bool {
+        self.state().is_down
+    }
+
+    /// Gives the controller its time to recover from now on, however long ago the fault was.
+    pub fn begin_wait(&self) {
+        let mut state = self.state();
+        state.awaited = Some(Instant::now());
+        state.disturbed = state.awaited;
+    }
+
+    /// True if the controller may still be recovering, given that it gets at most `limit` for each step.
+    pub fn is_recovering(&self, limit: Duration) -> bool {
+        let state = self.state();
+        let is_pending = state.is_down || !state.failed.is_empty();
+        let needed = if is_pending { limit } else { RECOVERY.min(limit) };
+        state.disturbed.is_some_and(|at| at.elapsed() < needed)
     }
 
     /// Holds its caller's request for a moment, and returns true if the test has polled meanwhile.
@@ -109,25 +165,44 @@ impl Polls {
 }
 
 impl State {
-    fn is_poll(&mut self, request: &Request) -> bool {
+    /// For a test's poll, returns how long the test has been repeating it.
+    fn note(&mut self, request: &Request, may_be_tests: bool) -> Option<Duration> {
         let (key, now) = (key(request), Instant::now());
+        if !may_be_tests && std::mem::take(&mut self.is_down) {
+            self.disturbed = Some(now);
+        }
         if self.failed.remove(&key) {
             self.stored.remove(&key);
             self.disturbed = Some(now);
-            return false;
+            return None;
         }
-        if !matches!(request.verb.as_str(), "get" | "list") || request.resource == "leases" {
-            return false;
+        match request.verb.as_str() {
+            _ if request.resource == "leases" => {}
+            "get" | "list" if may_be_tests => return self.note_read(request, now),
+            "get" | "list" | "watch" => {}
+            _ if request.is_component => {}
+            _ if may_be_tests => self.reads.retain(|_, series| {
+                series.resource != request.resource || series.namespace != request.namespace
+            }),
+            _ if self.awaited.is_some_and(|at| now - at < EXTENSION) => self.disturbed = Some(now),
+            _ => {}
+        }
+        None
+    }
+
+    fn note_read(&mut self, request: &Request, now: Instant) -> Option<Duration> {
+        if let Some(series) = self.reads.get_mut(&key(request))
+            && now - series.last < MAX_INTERVAL
+        {
+            series.last = now;
+            return Some(now - series.first);
         }
         if self.reads.len() >= MAX_PATHS {
             self.reads.clear();
         }
-        self.reads.insert(key, now).is_some_and(|before| now - before < MAX_INTERVAL)
-    }
-
-    fn is_recovering(&self, patience: Duration) -> bool {
-        let needed = if self.failed.is_empty() { RECOVERY.min(patience) } else { patience };
-        self.disturbed.is_some_and(|at| at.elapsed() < needed)
+        let (resource, namespace) = (request.resource.clone(), request.namespace.clone());
+        self.reads.insert(key(request), Series { resource, namespace, first: now, last: now });
+        None
     }
 }
 
@@ -162,14 +237,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_poll_is_held_until_the_failed_request_has_come_again_or_the_patience_ends() {
-        for (retry, held) in [(20, 25), (100, 70)] {
+    async fn only_a_late_poll_is_held_until_the_failed_request_has_come_again_or_the_patience_ends()
+    {
+        for (reads, retry, expected) in [(3, 20, 3), (4, 20, 26), (4, 100, 74)] {
             let (polls, begun) = (Polls::default(), Instant::now());
-            polls.be_patient(Duration::from_secs(70));
+            let hold_after = Some(Duration::from_secs(3));
+            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after });
             polls.note_fault(&request("update", ""), true);
             let test = async {
-                for _ in 0..2 {
+                for _ in 0..reads {
                     polls.admit(&request("get", ""), true).await;
+                    sleep(Duration::from_secs(1)).await;
                 }
                 begun.elapsed().as_secs()
             };
@@ -177,7 +255,20 @@ mod tests {
                 sleep(Duration::from_secs(retry)).await;
                 polls.admit(&request("update", ""), false).await;
             };
-            assert_eq!(tokio::join!(test, controller).0, held);
+            assert_eq!(tokio::join!(test, controller).0, expected);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_recovery_from_a_crash_begins_when_the_controller_is_back() {
+        let (polls, limit) = (Polls::default(), Duration::from_secs(70));
+        polls.note_fault(&request("update", ""), false);
+        polls.note_crash();
+        sleep(4 * RECOVERY).await;
+        assert!(polls.is_recovering(limit));
+        polls.admit(&request("list", ""), false).await;
+        assert!(polls.is_recovering(limit));
+        sleep(RECOVERY).await;
+        assert!(!polls.is_recovering(limit));
     }
 }

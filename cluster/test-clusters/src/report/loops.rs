@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::model::{ChangeKind, Entry, Field, Loop, Outcome, Target, UserKind, rounded};
+use super::model::{ChangeKind, Entry, Field, Loop, Outcome, Report, Target, UserKind, rounded};
 use super::table::Table;
 
 /// Length from which a run is a loop. A reconciliation that converges takes fewer writes.
@@ -100,6 +100,24 @@ impl Loops {
                 refusal: run.refusal.clone(),
             };
         }
+    }
+}
+
+impl Report {
+    /// The loops whose object was still being written when the record ended.
+    pub fn lasting_loops(&self) -> Vec<Loop> {
+        let goes_on = |found: &&Loop| {
+            let latest = self.timeline.iter().filter(|entry| self.seconds - entry.at <= MAX_PAUSE);
+            latest.filter(|entry| entry.action.user == found.user).any(|entry| {
+                let target = &entry.action.target;
+                let object = Target { resource: target.plural().to_owned(), ..target.clone() };
+                let is_futile =
+                    entry.outcome == Outcome::Unchanged || refusal_code(entry).is_some();
+                (is_futile && object == found.target)
+                    || entry.changes.iter().any(|change| change.object == found.target)
+            })
+        };
+        self.loops.iter().filter(goes_on).cloned().collect()
     }
 }
 

@@ -42,6 +42,12 @@ pub struct Run {
     pub downtimes: Vec<Downtime>,
     /// Its end.
     pub controller_log: String,
+    /// The end of the command's output, if a search has found a failure.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub output: String,
+    /// Between the objects of such a run and those of the runs without faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<String>,
 }
 
 /// The time from an end of the controller to its restart.
@@ -158,6 +164,16 @@ pub struct Loop {
     /// Code and message of the last refusal.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub refusal: String,
+}
+
+impl fmt::Display for Loop {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}, {} writes in {:.1} s", self.target, self.writes, self.seconds)?;
+        if !self.fields.is_empty() {
+            write!(out, " to {}", self.fields.join(", "))?;
+        }
+        Ok(())
+    }
 }
 
 /// A right that a user needed, whether or not it had it. Without a namespace, it is needed in the whole cluster.
@@ -297,7 +313,7 @@ impl Target {
     }
 
     /// The resource without its subresource.
-    pub(super) fn plural(&self) -> &str {
+    pub(crate) fn plural(&self) -> &str {
         self.resource.split('/').next().unwrap_or_default()
     }
 

@@ -69,7 +69,18 @@ fn totals(report: &Report) -> String {
 
 fn verdict(report: &Report) -> String {
     let Some(run) = &report.run else { return String::new() };
-    line(&run.verdict) + &line(&format!("  {}", run.command))
+    let mut text = line(&run.verdict) + &line(&format!("  {}", run.command));
+    let differences = run.differences.join("\n");
+    for (title, lines) in [
+        ("End of the command's output", &run.output),
+        ("Differences from the runs without faults", &differences),
+    ] {
+        if !lines.is_empty() {
+            text += &format!("\n{title}\n");
+            text.extend(lines.lines().map(|one| line(&format!("  {one}"))));
+        }
+    }
+    text
 }
 
 fn restarts(report: &Report, limit: usize) -> String {

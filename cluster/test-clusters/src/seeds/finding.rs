@@ -12,8 +12,8 @@ pub struct Finding {
     /// The drawn rules that the failure needs; empty if it needs none.
     pub rules: Vec<FaultRule>,
     pub failure: Failure,
-    /// True if a second run with these rules has failed too.
-    pub is_repeated: bool,
+    /// True if a replay of these rules has passed.
+    pub is_erratic: bool,
     pub symptom: Symptom,
 }
 
@@ -55,7 +55,7 @@ impl Finding {
         let is_same = match self.failure.harm {
             Harm::Suite => !self.symptom.0.is_empty() && self.symptom == other.symptom,
             Harm::Death => false,
-            Harm::Refusals | Harm::State => {
+            Harm::Refusals | Harm::State | Harm::Loop | Harm::Content => {
                 Symptom::of(&self.failure.text) == Symptom::of(&other.failure.text)
             }
         };
@@ -63,6 +63,14 @@ impl Finding {
             && self.failure.harm == other.failure.harm
             && !self.rules.is_empty()
             && !other.rules.is_empty()
+    }
+
+    /// The rules on one line.
+    pub fn listed(&self) -> String {
+        if self.rules.is_empty() {
+            return "no fault".to_owned();
+        }
+        self.rules.iter().map(FaultRule::to_string).collect::<Vec<_>>().join(", ")
     }
 
     /// Removes enough of `drawn` that this failure does not come again, and hide another.
@@ -81,7 +89,7 @@ impl Finding {
             return format!("# Seed {seed} {failure} without a drawn fault: the suite is flaky.\n");
         }
         let mut text = format!("# Seed {seed} {failure} with these faults.\n");
-        if !self.is_repeated {
+        if self.is_erratic {
             text += "# A replay passed, so the failure also depends on timing.\n";
         }
         for (name, list) in own.iter().filter(|(name, _)| *name != "faults") {
@@ -112,7 +120,7 @@ mod tests {
 
     fn finding(rules: Vec<FaultRule>) -> Finding {
         let failure = Failure { harm: Harm::Suite, text: "breaks the suite (exit code 1)".into() };
-        Finding { seed: 7, rules, failure, is_repeated: true, symptom: Symptom::default() }
+        Finding { seed: 7, rules, failure, is_erratic: false, symptom: Symptom::default() }
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! The objects that a run has left, and their comparison with those of runs without faults. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use base::order::CollectOrdered;
 use objects::fields::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use super::content;
 
 /// Kinds whose number depends on timing alone.
 const PASSING: [&str; 3] = ["Event", "Lease", "IPAddress"];
@@ -13,14 +15,16 @@ const IN_DELETION: &str = " in deletion";
 /// Names in a difference.
 const NAMED: usize = 5;
 
-/// The names of the objects of each kind. Those that are being deleted count as another kind.
+/// The contents of the objects, by kind and name. Those that are being deleted count as another kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Inventory(BTreeMap<String, BTreeSet<String>>);
+pub struct Inventory(BTreeMap<String, Objects>);
+
+type Objects = BTreeMap<String, Value>;
 
 impl Inventory {
     /// Leaves out what belongs to a built-in object, and what a garbage collector or the end of its namespace would
     /// remove: how much of that there is depends on how far the controller got before the test cleaned up.
-    pub fn of(objects: &[Value]) -> Self {
+    pub fn from_objects(objects: &[Value]) -> Self {
         let is_deleted = |object: &Value| !text(object, "metadata.deletionTimestamp").is_empty();
         let uids = objects.iter().map(|object| text(object, "metadata.uid")).collect_set();
         let ending =
@@ -43,25 +47,20 @@ impl Inventory {
             }
             let kind =
                 if is_deleted(object) { format!("{kind}{IN_DELETION}") } else { kind.to_owned() };
-            inventory
-                .0
-                .entry(kind)
-                .or_default()
-                .insert(format!("{namespace}/{name}").trim_start_matches('/').to_owned());
+            let name = format!("{namespace}/{name}").trim_start_matches('/').to_owned();
+            inventory.0.entry(kind).or_default().insert(name, content::comparable(object));
         }
         inventory
     }
 
-    /// True if an object has come since `earlier`. What a test's own cleaning up causes does not count.
-    pub fn has_more_than(&self, earlier: &Self) -> bool {
-        let mut kinds = self.0.iter().filter(|(kind, _)| !kind.ends_with(IN_DELETION));
-        kinds.any(|(kind, names)| earlier.0.get(kind).is_none_or(|before| !names.is_subset(before)))
+    pub fn is_like(&self, usual: &[Self]) -> bool {
+        self.differences(usual).is_empty() && self.other_contents(usual).is_empty()
     }
 
     /// A line for each kind of which this has another number than all of `usual`. Numbers decide, since tests make up
     /// names.
     pub fn differences(&self, usual: &[Self]) -> Vec<String> {
-        let none = BTreeSet::new();
+        let none = Objects::new();
         let kinds = usual.iter().chain([self]).flat_map(|one| one.0.keys()).collect_set();
         let difference = |kind: &String| {
             let own = self.0.get(kind).unwrap_or(&none);
@@ -75,8 +74,8 @@ impl Inventory {
             } else {
                 ("missing", expected, own)
             };
-            let names =
-                Vec::from_iter(more.difference(fewer).take(NAMED).map(String::as_str)).join(", ");
+            let names = more.keys().filter(|name| !fewer.contains_key(*name)).take(NAMED);
+            let names = names.map(String::as_str).collect::<Vec<_>>().join(", ");
             Some(format!(
                 "{word} {kind}: {} instead of {}, among {names}",
                 own.len(),
@@ -85,6 +84,52 @@ impl Inventory {
         };
         kinds.into_iter().filter_map(difference).collect()
     }
+
+    /// A line for each field on which all of `usual` agree, and this does not. One run does not tell which fields
+    /// vary by themselves.
+    pub fn other_contents(&self, usual: &[Self]) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (kind, own) in self.0.iter().filter(|_| usual.len() > 1) {
+            let others: Option<Vec<&Objects>> = usual.iter().map(|one| one.0.get(kind)).collect();
+            let Some(others) = others else { continue };
+            if others.iter().all(|other| other.len() == own.len()) {
+                let is_usual =
+                    |name: &&String| others.iter().all(|other| other.contains_key(*name));
+                let gone =
+                    others[0].keys().filter(is_usual).filter(|name| !own.contains_key(*name));
+                lines.extend(gone.map(|name| format!("missing {kind} {name}")));
+            }
+            for (name, object) in own {
+                let Some(expected) = counterparts(name, own, &others) else { continue };
+                let fields = content::differences(object, &expected);
+                lines.extend(fields.iter().map(|field| format!("{kind} {name}: {field}")));
+            }
+        }
+        lines
+    }
+}
+
+/// The object of each usual run that stands for `name`. A namespace may be made up, and a name generated.
+fn counterparts<'a>(name: &str, own: &Objects, usual: &[&'a Objects]) -> Option<Vec<&'a Value>> {
+    let same_name: Option<Vec<_>> = usual.iter().map(|objects| objects.get(name)).collect();
+    same_name.or_else(|| {
+        let wanted = stem(name, own.get(name)?);
+        only_with_stem(own, wanted)?;
+        usual.iter().map(|objects| only_with_stem(objects, wanted)).collect()
+    })
+}
+
+fn stem<'a>(name: &'a str, object: &'a Value) -> &'a str {
+    match text(object, "metadata.generateName") {
+        "" => name.rsplit('/').next().unwrap_or(name),
+        prefix => prefix,
+    }
+}
+
+fn only_with_stem<'a>(objects: &'a Objects, wanted: &str) -> Option<&'a Value> {
+    let mut found = objects.iter().filter(|(name, object)| stem(name, object) == wanted);
+    let (_, first) = found.next()?;
+    found.next().is_none().then_some(first)
 }
 
 #[cfg(test)]
@@ -95,7 +140,7 @@ mod tests {
 
     fn secrets(names: &[&str]) -> Inventory {
         let secret = |name| json!({"kind": "Secret", "metadata": {"namespace": "a", "name": name}});
-        Inventory::of(&Vec::from_iter(names.iter().map(secret)))
+        Inventory::from_objects(&Vec::from_iter(names.iter().map(secret)))
     }
 
     #[test]
@@ -120,7 +165,27 @@ mod tests {
     fn what_a_collector_would_remove_does_not_count() {
         let owned = |uid| json!({"kind": "Secret", "metadata": {"name": uid, "ownerReferences": [{"uid": uid}]}});
         let owner = json!({"kind": "Widget", "metadata": {"name": "w", "uid": "here", "deletionTimestamp": "now"}});
-        let found = json!(Inventory::of(&[owner, owned("here"), owned("gone")]));
-        assert_eq!(found, json!({"Secret": ["here"], "Widget in deletion": ["w"]}));
+        let found = Inventory::from_objects(&[owner, owned("here"), owned("gone")]).0;
+        let names: Vec<_> =
+            found.iter().map(|(kind, all)| (kind, Vec::from_iter(all.keys()))).collect();
+        assert_eq!(json!(names), json!([["Secret", ["here"]], ["Widget in deletion", ["w"]]]));
+    }
+
+    #[test]
+    fn an_object_is_compared_across_made_up_namespaces() {
+        let run = |namespace: &str, tls: &str| {
+            let metadata = json!({"namespace": namespace, "name": "c"});
+            Inventory::from_objects(&[
+                json!({"kind": "ConfigMap", "metadata": metadata, "tls": tls}),
+            ])
+        };
+        let usual = [run("a", "on"), run("b", "on")];
+        assert!(run("c", "on").is_like(&usual) && run("c", "off").is_like(&usual[..1]));
+        assert_eq!(
+            run("c", "off").other_contents(&usual),
+            [r#"ConfigMap c/c: tls is "off" instead of "on""#]
+        );
+        let usual = [secrets(&["one"]), secrets(&["one"])];
+        assert_eq!(secrets(&["two"]).other_contents(&usual), ["missing Secret a/one"]);
     }
 }

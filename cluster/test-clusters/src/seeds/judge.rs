@@ -3,17 +3,35 @@
 use local::output::printable;
 
 use super::{Inventory, Outcome};
-use crate::report::Refused;
+use crate::report::{Loop, Refused};
 
 /// Refusals of one request from which a controller counts as stuck.
 pub const STUCK: u64 = 10;
+/// Differences in a verdict of one line.
+const NAMED: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
     Suite,
     Death,
     Refusals,
+    /// Another number of objects.
     State,
+    Loop,
+    /// Other values in them.
+    Content,
+}
+
+impl Harm {
+    /// True if a sound controller may do this on purpose, so that only `--strict` makes it a failure.
+    pub fn is_warning(self) -> bool {
+        matches!(self, Self::Loop | Self::Content)
+    }
+
+    /// True if one run without faults is enough to call this unusual.
+    pub fn is_disturbance(self) -> bool {
+        matches!(self, Self::Suite | Self::Death | Self::Refusals)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,19 +46,16 @@ pub struct Failure {
 pub struct Usual {
     deaths: usize,
     refusals: Vec<Refused>,
-    inventories: Vec<Inventory>,
+    endless: Vec<Loop>,
+    pub inventories: Vec<Inventory>,
 }
 
 impl Usual {
     pub fn add(&mut self, outcome: &Outcome) {
         self.deaths = self.deaths.max(deaths(outcome).len());
         self.refusals.extend(outcome.report.refusals.iter().cloned());
+        self.endless.extend(outcome.endless.iter().cloned());
         self.inventories.extend(outcome.inventory.clone());
-    }
-
-    /// One run does not tell which objects vary by themselves.
-    pub fn needs_second_run(&self, failure: &Failure) -> bool {
-        failure.harm == Harm::State && self.inventories.len() == 1
     }
 
     pub fn judge(&self, outcome: &Outcome) -> Option<Failure> {
@@ -51,7 +66,10 @@ impl Usual {
                 |usual: &Refused| (&usual.action, usual.code) == (&refused.action, refused.code);
             refused.count >= STUCK && !self.refusals.iter().any(is_same)
         };
-        let differences = self.differences(outcome).join("; ");
+        let is_new_loop = |found: &&Loop| {
+            self.endless.iter().all(|usual| usual.target.resource != found.target.resource)
+        };
+        let (numbers, contents) = (self.other_numbers(outcome), self.other_contents(outcome));
         if outcome.code != Some(0) {
             failure(Harm::Suite, format!("breaks the suite ({})", outcome.ending()))
         } else if deaths.len() > self.deaths {
@@ -61,23 +79,34 @@ impl Usual {
                 Harm::Refusals,
                 format!("makes the controller repeat a refused request ({refused})"),
             )
-        } else if !differences.is_empty() {
-            failure(Harm::State, format!("leaves other objects ({differences})"))
+        } else if !numbers.is_empty() {
+            failure(Harm::State, format!("leaves other objects ({})", numbers.join("; ")))
+        } else if let Some(found) = outcome.endless.iter().find(is_new_loop) {
+            failure(Harm::Loop, format!("starts a loop that never settles ({found})"))
+        } else if !contents.is_empty() {
+            let named = contents[..contents.len().min(NAMED)].join("; ");
+            failure(Harm::Content, format!("leaves other values ({named})"))
         } else {
             None
         }
     }
 
-    /// True if a patient run shows that the controller only needs more time than the suite gives it.
-    pub fn is_late(&self, patient: &Outcome) -> bool {
-        // Where the suite fails again, the controller must have repeated what failed, and made what was missing.
-        let passed = Outcome { code: Some(0), ..patient.clone() };
-        let has_caught_up = patient.has_grown_late && !patient.has_given_up;
-        (patient.code == Some(0) || has_caught_up) && self.judge(&passed).is_none()
+    /// True if nothing but the suite's exit code is unusual.
+    pub fn is_otherwise_sound(&self, outcome: &Outcome) -> bool {
+        self.judge(&Outcome { code: Some(0), ..outcome.clone() }).is_none()
     }
 
-    fn differences(&self, outcome: &Outcome) -> Vec<String> {
+    pub fn differences(&self, outcome: &Outcome) -> Vec<String> {
+        let lines = [self.other_numbers(outcome), self.other_contents(outcome)].concat();
+        lines.iter().map(|line| printable(line)).collect()
+    }
+
+    fn other_numbers(&self, outcome: &Outcome) -> Vec<String> {
         outcome.inventory.iter().flat_map(|own| own.differences(&self.inventories)).collect()
+    }
+
+    fn other_contents(&self, outcome: &Outcome) -> Vec<String> {
+        outcome.inventory.iter().flat_map(|own| own.other_contents(&self.inventories)).collect()
     }
 }
 
@@ -96,7 +125,7 @@ mod tests {
 
     fn outcome(code: u8, ends: &[Option<u8>], refusals: u64, secrets: usize) -> Outcome {
         let secret = |name| json!({"kind": "Secret", "metadata": {"name": format!("s{name}")}});
-        let inventory = Some(Inventory::of(&Vec::from_iter((0..secrets).map(secret))));
+        let inventory = Some(Inventory::from_objects(&Vec::from_iter((0..secrets).map(secret))));
         let mut outcome = Outcome { code: Some(code), inventory, ..Outcome::default() };
         let downtimes =
             ends.iter().map(|&exit_code| Downtime { exit_code, ..Downtime::default() }).collect();
@@ -124,21 +153,12 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_is_late_if_it_reaches_the_usual_state_after_the_suite_has_given_up() {
+    fn a_loop_counts_unless_the_controller_has_it_without_faults() {
+        let looping = Outcome { endless: vec![Loop::default()], ..outcome(0, &[], 0, 1) };
         let mut usual = Usual::default();
         usual.add(&outcome(0, &[], 0, 1));
-        for (code, secrets, has_grown_late, expected) in [
-            (0, 1, false, true),
-            (1, 1, true, true),
-            (1, 1, false, false),
-            (1, 2, true, false),
-            (0, 0, true, false),
-        ] {
-            let patient = Outcome { has_grown_late, ..outcome(code, &[], 0, secrets) };
-            assert_eq!(usual.is_late(&patient), expected, "{code} {secrets} {has_grown_late}");
-        }
-        let grown = |ends| Outcome { has_grown_late: true, ..outcome(1, ends, 0, 1) };
-        assert!(!usual.is_late(&Outcome { has_given_up: true, ..grown(&[]) }));
-        assert!(!usual.is_late(&grown(&[Some(2)])));
+        assert_eq!(usual.judge(&looping).map(|failure| failure.harm), Some(Harm::Loop));
+        usual.add(&looping);
+        assert_eq!(usual.judge(&looping), None);
     }
 }

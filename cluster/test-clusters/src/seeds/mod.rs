@@ -4,9 +4,12 @@
 //! does what `--rules` does later, and no state of one cluster reaches the next.
 //!
 //! ```text
-//! seed ─► rules ─► trial ─► judge ─► shrink ─► patient trial ─► late, or a finding ─► YAML, JUnit, page
+//! seed ─► rules ─► trial ─► judge ─► shrink ─► tell ─► confirm ─► late, or a finding ─► YAML, JUnit, page
 //! ```
 
+mod confirm;
+mod content;
+mod examine;
 mod finding;
 mod inventory;
 mod judge;
@@ -14,9 +17,12 @@ mod junit;
 mod options;
 mod proof;
 mod search;
+mod settle;
 mod trial;
+mod waits;
 
 pub use self::inventory::Inventory;
 pub use self::options::SuiteOptions;
 pub use self::search::Search;
+pub use self::settle::settle;
 pub use self::trial::{Order, Outcome, TRIAL_VARIABLE, Trial, read, write};

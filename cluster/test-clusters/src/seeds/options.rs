@@ -12,9 +12,11 @@ use settings::declaration::Topic;
 
 use crate::report::{ReportFile, output_file};
 
-/// The flags that only a search has, all but the first with a value.
-const OF_SEARCH: [&str; 8] = [
+/// The flags that only a search has, all but the first two with a value.
+const OF_SEARCH: [&str; 10] = [
     "--keep-going",
+    "--strict",
+    "--jobs",
     "--seeds",
     "--seed",
     "--run-timeout",
@@ -42,6 +44,12 @@ pub struct SuiteOptions {
     /// Try all seeds, and print each distinct failure
     #[arg(long, requires = "seeds", conflicts_with = "seed")]
     pub(super) keep_going: bool,
+    /// Fail on warnings too: other values in the objects, a loop, or a failure that does not repeat
+    #[arg(long, requires = "search")]
+    pub(super) strict: bool,
+    /// Run this many seeds at once, if the suite passes beside copies of itself
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "search", value_parser = clap::value_parser!(u8).range(1..=64))]
+    pub(super) jobs: u8,
     /// Timeout of each run of a search [default: 2m plus five times the first run's time]
     #[arg(long, value_name = "DURATION", requires = "search", value_parser = base::duration::parse)]
     pub(super) run_timeout: Option<Duration>,
@@ -90,7 +98,7 @@ pub(super) fn replay(words: &[String], command_words: usize, flags: Vec<String>)
     let (own, command) = words.split_at(words.len().saturating_sub(command_words));
     let (mut own, mut kept) = (own.iter(), Vec::new());
     while let Some(word) = own.next() {
-        if OF_SEARCH[1..].contains(&word.as_str()) {
+        if OF_SEARCH[2..].contains(&word.as_str()) {
             own.next();
         } else if word != "--" && !OF_SEARCH.contains(&flag_name(word)) {
             kept.push(word.clone());

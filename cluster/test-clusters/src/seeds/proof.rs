@@ -25,7 +25,7 @@ impl Search<'_> {
             let granted = Vec::from_iter(self.rights.iter().cloned());
             let manifests = role::manifests(&self.user, &granted);
             let order = Order { role: Some(manifests.clone()), ..self.order(&[]) };
-            let run = self.perform("the run with the role", &order, &[])?;
+            let run = self.perform("the run with the role", order, &[])?;
             let denied =
                 run.outcome.report.denials.iter().find(|denial| denial.action.user == self.user);
             if run.has_passed() && denied.is_none() {

@@ -1,20 +1,20 @@
 //! The loop of a search. Standard output is YAML: a document of rules for each failure, as soon as it is known.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use local::output::printable;
 use local::progress::Progress;
 use serde_json::{Map, Value, json};
 
 use super::finding::Finding;
-use super::judge::{Failure, Harm, Usual, deaths};
+use super::judge::{Usual, deaths};
 use super::junit::{self, Case};
-use super::options::{SuiteOptions, replay, with_faults};
-use super::trial::{Finished, Order};
-use crate::faults::{Fault, FaultRule, Site, draw, shrink};
+use super::options::{SuiteOptions, with_faults};
+use super::trial::{Finished, Order, perform_all};
+use crate::faults::{Fault, FaultRule, Site, draw};
 use crate::report::{Action, write_file};
 
 /// By default a run with faults may take this many times as long as the first run, plus `EXTRA_TIME`.
@@ -26,23 +26,33 @@ const SEEDS_PER_LINE: u64 = 10;
 const WITHOUT_FAULTS: &str = "the run without faults";
 
 pub struct Search<'a> {
-    options: &'a SuiteOptions,
+    pub(super) options: &'a SuiteOptions,
     /// The rules that hold in every run.
-    own: Map<String, Value>,
+    pub(super) own: Map<String, Value>,
     /// The controller's.
     pub(super) user: String,
     /// Number of the last arguments that are the suite's command.
-    command_words: usize,
-    time_limit: Option<Duration>,
-    usual: Usual,
-    findings: Vec<Finding>,
+    pub(super) command_words: usize,
+    pub(super) time_limit: Option<Duration>,
+    pub(super) usual: Usual,
+    /// Those that fail the search.
+    pub(super) findings: Vec<Finding>,
+    /// Those that would with `--strict`.
+    pub(super) warnings: Vec<Finding>,
     /// Number of the findings that have a document.
-    distinct: usize,
+    pub(super) distinct: usize,
     cases: Vec<Case>,
     /// The denied requests, with the first run that had each.
     denials: Vec<(String, String)>,
     /// The rights that the controller has needed in any run.
     pub(super) rights: BTreeSet<Action>,
+}
+
+/// A seed that has run, and is not judged yet.
+struct Tried {
+    seed: u64,
+    drawn: Vec<FaultRule>,
+    run: Finished,
 }
 
 impl<'a> Search<'a> {
@@ -52,7 +62,7 @@ impl<'a> Search<'a> {
         user: String,
         command_words: usize,
     ) -> Self {
-        let (usual, findings, distinct, cases, denials, rights) = Default::default();
+        let (usual, findings, warnings, distinct, cases, denials, rights) = Default::default();
         let time_limit = options.run_timeout;
         Self {
             options,
@@ -62,6 +72,7 @@ impl<'a> Search<'a> {
             time_limit,
             usual,
             findings,
+            warnings,
             distinct,
             cases,
             denials,
@@ -83,7 +94,7 @@ impl<'a> Search<'a> {
 
     fn try_all(&mut self, excluded: &[Fault]) -> anyhow::Result<u8> {
         let first = self.trial(WITHOUT_FAULTS, &[])?;
-        self.write_report(&first, None)?;
+        self.options.report.iter().try_for_each(|file| file.write(&first.outcome.report))?;
         let failure = (!first.has_passed()).then(|| first.outcome.ending());
         let details = if failure.is_some() { first.outputs()? } else { String::new() };
         eprint!("{details}");
@@ -102,7 +113,6 @@ impl<'a> Search<'a> {
         }
         eprintln!("{WITHOUT_FAULTS} passed in {:.1} s", first.took.as_secs_f64());
         warn_of_usual_harm(&first);
-        self.usual.add(&first.outcome);
         self.time_limit.get_or_insert(SLOWDOWN * first.took + EXTRA_TIME);
         if !self.options.is_search() {
             return Ok(0);
@@ -113,28 +123,69 @@ impl<'a> Search<'a> {
             "the controller has exited before its first request:\n{}",
             first.outputs()?
         );
+        let has_loop = !first.outcome.endless.is_empty();
+        if has_loop && self.options.strict && !self.options.keep_going {
+            eprintln!("error: with --strict, the loop without faults is a failure; fix that first");
+            return Ok(1);
+        }
         let sites = self.choose(first.outcome.sites)?;
-        let (mut code, mut tried, mut fired) = (None, 0_u64, 0);
-        for seed in self.options.range() {
-            let mut drawn = draw(seed, &sites, excluded);
-            self.findings.iter().for_each(|known| known.avoid(&mut drawn));
-            let (begun, run) = (Instant::now(), self.trial(&format!("seed {seed}"), &drawn)?);
-            (tried, fired) = (tried + 1, fired + run.outcome.fired.len());
-            let exit_code = run.exit_code().max(1);
-            let (failure, details) = match self.judge(&run)? {
-                Some(failure) => self.examine(seed, run, failure)?,
-                None => (None, String::new()),
+        let jobs = self.repeat_without_faults()?;
+        let code = self.try_seeds(&sites, excluded, jobs)?;
+        let warnings = self.warnings.len() + usize::from(has_loop);
+        if warnings > 0 && !self.options.strict {
+            eprintln!("warnings: {warnings}; with --strict they fail the search");
+        }
+        Ok(code.unwrap_or(u8::from(has_loop && self.options.strict)))
+    }
+
+    /// Learns which fields vary by themselves, and returns the number of runs that can go side by side.
+    fn repeat_without_faults(&mut self) -> anyhow::Result<usize> {
+        let jobs = self.options.range().take(self.options.jobs.into()).count();
+        if jobs > 1 {
+            let orders: Vec<Order> = (0..jobs).map(|_| self.order(&[])).collect();
+            let runs = perform_all(&orders, Progress::on_terminal("runs side by side"))?;
+            let mut failures = runs.iter().filter_map(|run| self.usual.judge(&run.outcome));
+            let Some(failure) = failures.find(|failure| failure.harm.is_disturbance()) else {
+                runs.iter().for_each(|run| self.usual.add(&run.outcome));
+                return Ok(jobs);
             };
-            code = code.or(failure.as_ref().map(|_| exit_code));
-            self.add_case(Case {
-                name: format!("seed {seed}"),
-                took: begun.elapsed(),
-                failure,
-                details,
-            })?;
-            if code.is_some() && !self.options.keep_going {
-                break;
+            eprintln!(
+                "warning: --jobs {}, so the seeds run one after another; the runs may share a port or a file",
+                failure.text
+            );
+        }
+        if !self.usual.inventories.is_empty() {
+            self.trial(WITHOUT_FAULTS, &[])?;
+        }
+        Ok(1)
+    }
+
+    /// Seeds are judged in their order, and a failure is examined while nothing else runs. Returns the exit code of the
+    /// first one.
+    fn try_seeds(
+        &mut self,
+        sites: &[(Site, u64)],
+        excluded: &[Fault],
+        jobs: usize,
+    ) -> anyhow::Result<Option<u8>> {
+        let (mut code, mut tried, mut fired) = (None, 0_u64, 0);
+        let (mut seeds, mut waiting) = (self.options.range(), VecDeque::new());
+        while code.is_none() || self.options.keep_going {
+            if waiting.is_empty() {
+                let next =
+                    seeds.by_ref().take(jobs).map(|seed| (seed, draw(seed, sites, excluded)));
+                waiting = self.run_seeds(next.collect())?;
             }
+            let Some(Tried { seed, drawn, mut run }) = waiting.pop_front() else { break };
+            let wanted = self.without_known(drawn.clone());
+            if wanted != drawn {
+                run = self.trial(&format!("seed {seed}"), &wanted)?;
+            }
+            (tried, fired) = (tried + 1, fired + run.outcome.fired.len());
+            let (begun, took, exit_code) = (Instant::now(), run.took, run.exit_code().max(1));
+            let case = self.examine(seed, run)?;
+            code = code.or(case.failure.as_ref().map(|_| exit_code));
+            self.add_case(Case { took: took + begun.elapsed(), ..case })?;
             if tried.is_multiple_of(SEEDS_PER_LINE) && seed < *self.options.range().end() {
                 eprintln!("{tried} seeds tried ...");
             }
@@ -146,7 +197,29 @@ impl<'a> Search<'a> {
         if fired == 0 {
             eprintln!("warning: no drawn rule has fired; a suite that sets rules removes them");
         }
-        Ok(code.unwrap_or(0))
+        Ok(code)
+    }
+
+    fn run_seeds(
+        &mut self,
+        mut seeds: Vec<(u64, Vec<FaultRule>)>,
+    ) -> anyhow::Result<VecDeque<Tried>> {
+        for (_, drawn) in &mut seeds {
+            *drawn = self.without_known(std::mem::take(drawn));
+        }
+        let orders: Vec<Order> = seeds.iter().map(|(_, drawn)| self.order(drawn)).collect();
+        let names: Vec<String> = seeds.iter().map(|(seed, _)| format!("seed {seed}")).collect();
+        let runs = perform_all(&orders, Progress::on_terminal(names.join(", ")))?;
+        let tried = seeds.into_iter().zip(runs).map(|((seed, drawn), mut run)| {
+            self.note(&format!("seed {seed}"), &mut run, &drawn);
+            Tried { seed, drawn, run }
+        });
+        Ok(tried.collect())
+    }
+
+    fn without_known(&self, mut drawn: Vec<FaultRule>) -> Vec<FaultRule> {
+        self.findings.iter().for_each(|known| known.avoid(&mut drawn));
+        drawn
     }
 
     /// The sites of the controller's own user, or else the shared ones.
@@ -169,21 +242,33 @@ impl<'a> Search<'a> {
 
     pub(super) fn order(&self, drawn: &[FaultRule]) -> Order {
         let rules = with_faults(&self.own, drawn.iter().map(|rule| json!(rule)).collect()).into();
-        Order { rules, time_limit: self.time_limit, ..Order::default() }
+        let usual = self.usual.inventories.clone();
+        Order { rules, time_limit: self.time_limit, usual, ..Order::default() }
     }
 
-    fn trial(&mut self, name: &str, drawn: &[FaultRule]) -> anyhow::Result<Finished> {
-        self.perform(name, &self.order(drawn), drawn)
+    /// A run that passes without drawn rules adds to what is usual.
+    pub(super) fn trial(&mut self, name: &str, drawn: &[FaultRule]) -> anyhow::Result<Finished> {
+        let run = self.perform(name, self.order(drawn), drawn)?;
+        if drawn.is_empty() && run.has_passed() {
+            self.usual.add(&run.outcome);
+        }
+        Ok(run)
     }
 
-    /// Runs the suite. Of the rules that fired, only drawn ones are kept.
     pub(super) fn perform(
         &mut self,
         name: &str,
-        order: &Order,
+        order: Order,
         drawn: &[FaultRule],
     ) -> anyhow::Result<Finished> {
-        let mut run = order.perform(Progress::on_terminal(name))?;
+        let mut run =
+            perform_all(&[order], Progress::on_terminal(name))?.pop().context("no run")?;
+        self.note(name, &mut run, drawn);
+        Ok(run)
+    }
+
+    /// Notes the rights and denials of a run. Of the rules that fired, only drawn ones are kept.
+    fn note(&mut self, name: &str, run: &mut Finished, drawn: &[FaultRule]) {
         run.outcome.fired =
             drawn.iter().filter(|rule| run.outcome.fired.contains(rule)).cloned().collect();
         let report = &run.outcome.report;
@@ -198,131 +283,6 @@ impl<'a> Search<'a> {
                 self.denials.push((action, name.to_owned()));
             }
         }
-        Ok(run)
-    }
-
-    fn judge(&mut self, run: &Finished) -> anyhow::Result<Option<Failure>> {
-        if self
-            .usual
-            .judge(&run.outcome)
-            .is_some_and(|failure| self.usual.needs_second_run(&failure))
-        {
-            let second = self.trial(WITHOUT_FAULTS, &[])?;
-            self.usual.add(&second.outcome);
-        }
-        Ok(self.usual.judge(&run.outcome))
-    }
-
-    /// Shrinks the faults of a run that has failed, and tells the result. Returns the failure unless the controller is
-    /// only late, and the details for JUnit.
-    fn examine(
-        &mut self,
-        seed: u64,
-        mut failed: Finished,
-        mut failure: Failure,
-    ) -> anyhow::Result<(Option<String>, String)> {
-        let fired = failed.outcome.fired.clone();
-        eprintln!("seed {seed} {}; shrinking its faults ({}) ...", failure.text, fired.len());
-        let (name, mut is_repeated) = (format!("a part of seed {seed}"), false);
-        let rules = shrink(fired, |rules| -> anyhow::Result<_> {
-            let run = self.trial(&name, rules)?;
-            let Some(same) = self.judge(&run)?.filter(|again| again.harm == failure.harm) else {
-                return Ok(None);
-            };
-            is_repeated = run.outcome.fired == rules;
-            (failed, failure) = (run, same);
-            Ok(Some(failed.outcome.fired.clone()))
-        })?;
-        if !is_repeated && !rules.is_empty() {
-            let replayed = self.trial(&name, &rules)?;
-            is_repeated = self.judge(&replayed)?.is_some();
-        }
-        let listed = Vec::from_iter(rules.iter().map(FaultRule::to_string)).join(", ");
-        let may_be_late =
-            is_repeated && !rules.is_empty() && matches!(failure.harm, Harm::Suite | Harm::State);
-        let patient = if may_be_late { self.with_patience(seed, &rules)? } else { None };
-        if patient.as_ref().is_some_and(|run| self.usual.is_late(&run.outcome)) {
-            let note = format!(
-                "seed {seed} is no failure: the controller recovers from {listed}, but later than the suite waits"
-            );
-            eprintln!("{note}");
-            return Ok((None, note));
-        }
-        // The first run may only show that the suite gave up, and this one what went wrong after that.
-        if let Some((again, run)) =
-            patient.and_then(|run| Some((self.usual.judge(&run.outcome)?, run)))
-        {
-            if run.outcome.has_given_up {
-                let patience = base::duration::format(self.options.patience);
-                eprintln!(
-                    "seed {seed}: the failed request has not come again within {patience}; see --patience"
-                );
-            }
-            (failure.text, failed) = (again.text, run);
-        }
-        let finding = Finding { seed, rules, failure, is_repeated, symptom: failed.symptom()? };
-        let (verdict, outputs) =
-            (format!("Seed {seed} {}", finding.failure.text), failed.outputs()?);
-        let (document, replay) = (finding.document(&self.own), self.replay(&finding));
-        match self
-            .findings
-            .iter()
-            .find(|known| known.has_faults_of(&finding) || known.looks_like(&finding))
-        {
-            Some(known) => println!("# Seed {seed} fails like seed {}, with {listed}", known.seed),
-            None => {
-                eprintln!("{outputs}to replay seed {seed}: {replay}");
-                print!("{}{document}", if self.distinct > 0 { "---\n" } else { "" });
-                self.distinct += 1;
-            }
-        }
-        if self.findings.is_empty() {
-            self.write_report(&failed, Some((&verdict, &replay)))?;
-        }
-        if !self.findings.iter().any(|known| known.has_faults_of(&finding)) {
-            self.findings.push(finding);
-        }
-        Ok((Some(verdict), format!("{document}\n{replay}\n\n{outputs}")))
-    }
-
-    /// Repeats the run, and holds the test's polls back while the controller recovers. `None` if a rule has not
-    /// fired this time.
-    fn with_patience(
-        &mut self,
-        seed: u64,
-        rules: &[FaultRule],
-    ) -> anyhow::Result<Option<Finished>> {
-        let patience = self.options.patience;
-        let time_limit =
-            self.time_limit.map(|limit| limit.saturating_add(patience).saturating_mul(2));
-        let order = Order { patience: Some(patience), time_limit, ..self.order(rules) };
-        let run = self.perform(&format!("seed {seed} with patience"), &order, rules)?;
-        Ok(Some(run).filter(|run| run.outcome.fired == rules))
-    }
-
-    fn replay(&self, finding: &Finding) -> String {
-        let flags = match finding.failure.harm {
-            Harm::State => vec![format!("--seed={}", finding.seed)], // Only a search compares objects.
-            _ => finding
-                .rules
-                .iter()
-                .flat_map(|rule| ["--fault".to_owned(), rule.to_string()])
-                .collect(),
-        };
-        let words =
-            Vec::from_iter(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
-        replay(&words, self.command_words, flags).to_string()
-    }
-
-    /// `found` is the verdict, with the command that replays it.
-    fn write_report(&self, run: &Finished, found: Option<(&str, &str)>) -> anyhow::Result<()> {
-        let Some(file) = &self.options.report else { return Ok(()) };
-        let mut report = run.outcome.report.clone();
-        if let (Some(run), Some((verdict, command))) = (&mut report.run, found) {
-            (run.has_passed, run.verdict, run.command) =
-                (false, verdict.to_owned(), command.to_owned());
-        }
-        file.write(&report)
     }
 
     fn add_case(&mut self, case: Case) -> anyhow::Result<()> {
@@ -336,6 +296,12 @@ fn warn_of_usual_harm(first: &Finished) {
     let deaths = deaths(&first.outcome);
     if !deaths.is_empty() {
         eprintln!("warning: the controller has died without faults (exit codes {deaths:?})");
+    }
+    // Where the controller ends with the suite, nothing shows whether a loop would have settled.
+    let outcome = &first.outcome;
+    for found in if outcome.inventory.is_some() { &outcome.endless } else { &outcome.report.loops }
+    {
+        eprintln!("warning: a loop without faults: {}", printable(&found.to_string()));
     }
     for refused in
         first.outcome.report.refusals.iter().filter(|refused| refused.count >= super::judge::STUCK)

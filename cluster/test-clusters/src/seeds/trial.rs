@@ -20,8 +20,8 @@ use tokio::process::Command;
 use super::Inventory;
 use super::finding::Symptom;
 use crate::child::Guarded;
-use crate::faults::{FaultRule, Site};
-use crate::report::{Downtime, Report, Run};
+use crate::faults::{FaultRule, Patience, Site};
+use crate::report::{Downtime, Loop, Report, Run};
 
 /// Names the directory of a trial.
 pub const TRIAL_VARIABLE: &str = "CORACLE_INTERNAL_TRIAL";
@@ -34,8 +34,10 @@ pub struct Order {
     /// In the place of `--rules`.
     pub rules: Value,
     pub time_limit: Option<Duration>,
-    /// Set if the test's polls wait for the controller to recover.
-    pub patience: Option<Duration>,
+    /// Set if the run waits for the controller to recover.
+    pub patience: Option<Patience>,
+    /// The objects of the runs without faults.
+    pub usual: Vec<Inventory>,
     /// Manifests with the controller's only rights.
     pub role: Option<Vec<Value>>,
 }
@@ -52,8 +54,12 @@ pub struct Outcome {
     pub report: Report,
     /// The objects once the controller has settled; `None` if it has ended with the command.
     pub inventory: Option<Inventory>,
-    /// True if some of them came after the command's end.
-    pub has_grown_late: bool,
+    /// The command's end on the scale of the timeline, if the controller has outlived it.
+    pub ended_at: Option<f64>,
+    /// The loops that kept the controller from settling.
+    pub endless: Vec<Loop>,
+    /// True if a poll was held, or if the controller has settled only in the time that patience added.
+    pub has_needed_patience: bool,
     /// True if a request that a fault has failed has not come again.
     pub has_given_up: bool,
 }
@@ -70,6 +76,7 @@ impl Outcome {
                 *most = count.max(*most);
             }
             merged.fired.extend(other.fired);
+            merged.has_needed_patience |= other.has_needed_patience;
             merged.report.denials.extend(other.report.denials);
             merged.report.refusals.extend(other.report.refusals);
             merged.report.loops.extend(other.report.loops);
@@ -92,7 +99,8 @@ impl Outcome {
             (CommandLine(words.collect()).to_string(), self.code == Some(0));
         let verdict =
             if has_passed { "Passed".to_owned() } else { format!("Failed ({})", self.ending()) };
-        self.report.run = Some(Run { has_passed, verdict, command, downtimes, controller_log });
+        self.report.run =
+            Some(Run { has_passed, verdict, command, downtimes, controller_log, ..Run::default() });
     }
 }
 
@@ -106,7 +114,32 @@ pub struct Trial {
 pub struct Finished {
     pub outcome: Outcome,
     pub took: Duration,
+    /// All rules that fired, in that order.
+    pub sequence: Vec<FaultRule>,
     scratch: Scratch,
+}
+
+/// A trial that has ended without an outcome.
+#[derive(Debug, thiserror::Error)]
+#[error("the run could not be started; its output is above")]
+struct NotStarted {
+    code: u8,
+    output: String,
+}
+
+/// Performs the orders side by side. `progress` ends before anything is printed.
+pub fn perform_all(orders: &[Order], progress: Progress) -> anyhow::Result<Vec<Finished>> {
+    let runs: anyhow::Result<Vec<Finished>> = std::thread::scope(|scope| {
+        let threads: Vec<_> = orders.iter().map(|order| scope.spawn(|| order.perform())).collect();
+        let runs = threads.into_iter().map(|thread| thread.join());
+        runs.map(|run| run.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    });
+    drop(progress);
+    runs.map_err(|error| {
+        let Some(failed) = error.downcast_ref::<NotStarted>() else { return error };
+        eprint!("{}", failed.output);
+        if failed.code == 2 { Usage(failed.to_string()).into() } else { error }
+    })
 }
 
 impl Trial {
@@ -124,9 +157,8 @@ impl Trial {
 }
 
 impl Order {
-    /// Fails only if the trial could not judge the suite, as when the cluster does not start. `progress` ends
-    /// before anything is printed.
-    pub fn perform(&self, progress: Progress) -> anyhow::Result<Finished> {
+    /// Fails only if the trial could not judge the suite, as when the cluster does not start.
+    fn perform(&self) -> anyhow::Result<Finished> {
         let (scratch, started) = (Scratch::create()?, Instant::now());
         let directory = scratch.path();
         write(&directory.join(ORDER), self)?;
@@ -141,13 +173,11 @@ impl Order {
             process.kill().await?;
             Ok(code)
         })?;
-        drop(progress);
         if !directory.join(OUTCOME).exists() {
-            eprint!("{}", output_in(directory)?);
-            let text = "the run could not be started; its output is above".to_owned();
-            return Err(if code == 2 { Usage(text).into() } else { anyhow::Error::msg(text) });
+            return Err(NotStarted { code, output: output_in(directory)? }.into());
         }
-        Ok(Finished { outcome: read(&directory.join(OUTCOME))?, took: started.elapsed(), scratch })
+        let outcome: Outcome = read(&directory.join(OUTCOME))?;
+        Ok(Finished { sequence: outcome.fired.clone(), outcome, took: started.elapsed(), scratch })
     }
 }
 
@@ -163,6 +193,11 @@ impl Finished {
 
     pub fn symptom(&self) -> anyhow::Result<Symptom> {
         Ok(Symptom::of(&output_in(self.scratch.path())?))
+    }
+
+    /// The command's.
+    pub fn output(&self) -> anyhow::Result<String> {
+        output_in(self.scratch.path())
     }
 
     /// The end of the controller's output, and all of the command's.

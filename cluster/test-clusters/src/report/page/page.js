@@ -494,12 +494,29 @@ function drawTables() {
   }
 }
 
+/**
+ * @param {string} title
+ * @param {string} text
+ */
+function drawEvidence(title, text) {
+  if (text === "") return null;
+  const part = element("section", "");
+  const lines = element("pre", "", text);
+  lines.tabIndex = 0;
+  part.append(element("strong", "", title), lines);
+  byId("evidence").hidden = false;
+  byId("evidence").append(part);
+  return lines;
+}
+
 /** @param {NonNullable<typeof report.run>} run */
-function drawRun({ hasPassed, verdict, command, downtimes, controllerLog }) {
+function drawRun({ hasPassed, verdict, command, downtimes, controllerLog, output = "", differences = [] }) {
   byId("run").hidden = false;
   byId("verdict").textContent = verdict;
   byId("verdict").classList.toggle("passed", hasPassed);
   byId("command").textContent = command;
+  drawEvidence("The end of the test's output", output)?.scrollTo(0, 1e6);
+  drawEvidence("Differences from the runs without faults", differences.join("\n"));
   byId("controller-tab").hidden = downtimes.length === 0 && controllerLog === "";
   const rows = downtimes.map(({ at, seconds, exitCode }) => [
     `${at.toFixed(3)} s`,

@@ -66,6 +66,8 @@ export interface Report {
     command: string;
     downtimes: Downtime[];
     controllerLog: string;
+    output?: string;
+    differences?: string[];
   };
 }
 

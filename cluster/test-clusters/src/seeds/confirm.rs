@@ -1,0 +1,120 @@
+//! The replays that tell a broken controller from a late one, and from a hiccup of the machine.
+//!
+//! A patient replay is the run that failed, up to the moment at which that run gave up. Only then does it wait. So
+//! a replay that passes without having waited proves nothing, and is tried again.
+
+use std::time::Duration;
+
+use super::examine::Suspect;
+use super::judge::Harm;
+use super::search::Search;
+use super::trial::{Finished, Order, Outcome};
+use super::waits::Waits;
+use crate::faults::Patience;
+
+/// A failure that comes in every second run escapes this many replays once in thirty times.
+const REPLAYS: usize = 5;
+
+pub(super) enum Verdict {
+    Confirmed,
+    /// The controller only needs more time than the suite gives it.
+    Late,
+    Unrepeated,
+}
+
+impl Search<'_> {
+    /// Changes the suspect if waiting has brought out another harm.
+    pub(super) fn confirm(&mut self, suspect: &mut Suspect) -> anyhow::Result<Verdict> {
+        let harm = suspect.finding.failure.harm;
+        if suspect.is_repeated && !self.may_be_late(harm, &suspect.run.outcome) {
+            return Ok(Verdict::Confirmed);
+        }
+        let (seed, limit) = (suspect.finding.seed, base::duration::format(self.options.patience));
+        eprintln!("confirming seed {seed}; a late controller gets up to {limit} (--patience) ...");
+        let mut hold_after = self.near_timeout(&suspect.run.outcome);
+        for _ in 0..REPLAYS {
+            let run = self.replay_patiently(suspect, hold_after)?;
+            let outcome = &run.outcome;
+            let again = self.usual.judge(outcome);
+            let Some(again) = again.filter(|again| harm.is_warning() || !again.harm.is_warning())
+            else {
+                if outcome.has_needed_patience && outcome.fired == suspect.finding.rules {
+                    return Ok(Verdict::Late);
+                }
+                suspect.finding.is_erratic = true;
+                continue;
+            };
+            if again.harm == Harm::Suite && self.has_caught_up(outcome) {
+                return Ok(Verdict::Late);
+            }
+            suspect.is_repeated |= again.harm == harm;
+            // The test has given up sooner than before, so nothing has waited for the controller.
+            let sooner = self
+                .near_timeout(outcome)
+                .filter(|near| hold_after.is_none_or(|after| *near < after));
+            if sooner.is_some() && !outcome.has_needed_patience {
+                hold_after = sooner;
+                continue;
+            }
+            if outcome.has_given_up {
+                eprintln!("seed {seed}: the failed request has not come again");
+            }
+            if again.harm != harm {
+                (suspect.finding.failure, suspect.finding.symptom) = (again, run.symptom()?);
+                suspect.run = run;
+            }
+            return Ok(Verdict::Confirmed);
+        }
+        Ok(if !suspect.is_repeated {
+            Verdict::Unrepeated
+        } else if self.has_awaited_come(&suspect.run.outcome) {
+            Verdict::Late
+        } else {
+            Verdict::Confirmed
+        })
+    }
+
+    /// More time does not help a test that was not waiting.
+    fn may_be_late(&self, harm: Harm, outcome: &Outcome) -> bool {
+        match harm {
+            Harm::Suite => {
+                let waits = self.waits(outcome);
+                waits.near_timeout().is_some()
+                    || outcome.ended_at.is_some_and(|end| waits.awaited(end).is_some())
+            }
+            Harm::Death | Harm::Refusals => false,
+            Harm::State | Harm::Loop | Harm::Content => true,
+        }
+    }
+
+    /// For a test that cannot be held, because it watches or its request has a deadline: the object that it was
+    /// waiting for has changed after its end, and then all objects were the usual ones.
+    fn has_caught_up(&self, outcome: &Outcome) -> bool {
+        self.has_awaited_come(outcome) && self.usual.is_otherwise_sound(outcome)
+    }
+
+    fn has_awaited_come(&self, outcome: &Outcome) -> bool {
+        outcome.code != Some(0)
+            && outcome.ended_at.is_some_and(|end| self.waits(outcome).has_come_after(end))
+    }
+
+    fn near_timeout(&self, outcome: &Outcome) -> Option<Duration> {
+        self.waits(outcome).near_timeout().filter(|_| outcome.code != Some(0))
+    }
+
+    fn waits<'a>(&'a self, outcome: &'a Outcome) -> Waits<'a> {
+        Waits::new(&outcome.report, &self.user)
+    }
+
+    fn replay_patiently(
+        &mut self,
+        suspect: &Suspect,
+        hold_after: Option<Duration>,
+    ) -> anyhow::Result<Finished> {
+        let (finding, limit) = (&suspect.finding, self.options.patience);
+        let time_limit = self.time_limit.map(|usual| usual.saturating_add(limit).saturating_mul(2));
+        let patience = Some(Patience { limit, hold_after });
+        let order = Order { patience, time_limit, ..self.order(&finding.rules) };
+        self.perform(&format!("seed {} with patience", finding.seed), order, &finding.rules)
+    }
+}
