@@ -3,8 +3,10 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tests::{Answer, TestCluster, coracle, require_tool, run};
+use tests::{Answer, TestCluster, coracle, require_tool, run_within};
 
+/// A search starts dozens of clusters.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(240);
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// Makes a Secret and then notes that it has: only a crash in between makes a second one. It also lacks a right.
@@ -165,7 +167,7 @@ fn run_suite(flags: &[&str], suite: &str) -> Answer {
         "default/operator",
     ]);
     command.arg("--apply").arg(account).args(["--controller", CONTROLLER]).args(flags);
-    run(command.args(["--", "sh", "-c", suite]), "")
+    run_within(SEARCH_TIMEOUT, command.args(["--", "sh", "-c", suite]), "")
 }
 
 #[test]

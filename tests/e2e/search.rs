@@ -1,8 +1,12 @@
 //! The verdict of a search: late or never, other values, loops, and seeds side by side.
 
-use serde_json::Value;
-use tests::{Answer, coracle, require_tool, run};
+use std::time::Duration;
 
+use serde_json::Value;
+use tests::{Answer, coracle, require_tool, run_within};
+
+/// A search starts dozens of clusters.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(240);
 /// For the controller and the suite. Files named after `$RUN` belong to one run.
 const PRELUDE: &str = r#"RUN=$CORACLE_CONTROLLER_KUBECONFIG MAPS=/api/v1/namespaces/default/configmaps
 get() { "$KUBECTL" get --raw "$1" >/dev/null; }
@@ -30,7 +34,11 @@ fn search(flags: &[&str], controller: &str, suite: &str) -> (Answer, Value) {
         .args(["run", "--controller-wait=0s", "--level=api", "--report=report.json"])
         .args(flags);
     command.args(["--controller", &format!("{PRELUDE}{controller}\nexec sleep 600")]);
-    let answer = run(command.args(["--", "sh", "-c", &format!("{PRELUDE}{suite}")]), "");
+    let answer = run_within(
+        SEARCH_TIMEOUT,
+        command.args(["--", "sh", "-c", &format!("{PRELUDE}{suite}")]),
+        "",
+    );
     let report = std::fs::read(directory.path().join("report.json")).unwrap_or_default();
     (answer, serde_json::from_slice(&report).unwrap_or_default())
 }
