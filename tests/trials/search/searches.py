@@ -33,9 +33,15 @@ class Outcome:
             self.withdrawn.add(suspect[1])
         elif verdict := VERDICT.match(line):
             kind, seed = "failure" if verdict[1] == "Seed" else "printed finding", verdict[2]
-            times = f"after {self.suspects.get(seed, seconds):.0f} s, confirmed after {seconds:.0f} s"
+            if "no replay" in verdict[3]:
+                kind = "unrepeated warning"
+            times = f"after {self.suspects.get(seed, seconds):.0f} s, judged after {seconds:.0f} s"
             self.reports.setdefault(kind, f"{kind} {times}: seed {seed} {verdict[3].rstrip('.')}")
             self.withdrawn.discard(seed)
+
+    def has_found(self) -> bool:
+        """A warning that no replay repeats may have nothing to do with the bug."""
+        return "failure" in self.reports or "printed finding" in self.reports
 
     def is_valid(self) -> bool:
         """False if the exit code and the output disagree, as when the test fails without faults."""
