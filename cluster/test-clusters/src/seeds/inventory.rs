@@ -11,6 +11,8 @@ use super::content;
 
 /// Kinds whose number depends on timing alone.
 const PASSING: [&str; 3] = ["Event", "Lease", "IPAddress"];
+/// The label of the Endpoints that the cluster keeps for a Service. They have no owner, and may outlive it.
+const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
 const IN_DELETION: &str = " in deletion";
 /// Names in a difference.
 const NAMED: usize = 5;
@@ -40,6 +42,7 @@ impl Inventory {
             let [kind, namespace, name] =
                 ["kind", "metadata.namespace", "metadata.name"].map(|path| text(object, path));
             if PASSING.contains(&kind)
+                || object["metadata"]["labels"][MANAGED_BY].is_string()
                 || ending.contains(namespace)
                 || items(object, "metadata.ownerReferences").iter().any(is_passing)
             {
@@ -165,7 +168,9 @@ mod tests {
     fn what_a_collector_would_remove_does_not_count() {
         let owned = |uid| json!({"kind": "Secret", "metadata": {"name": uid, "ownerReferences": [{"uid": uid}]}});
         let owner = json!({"kind": "Widget", "metadata": {"name": "w", "uid": "here", "deletionTimestamp": "now"}});
-        let found = Inventory::from_objects(&[owner, owned("here"), owned("gone")]).0;
+        let labels = json!({MANAGED_BY: "endpoint-controller"});
+        let endpoints = json!({"kind": "Endpoints", "metadata": {"name": "e", "labels": labels}});
+        let found = Inventory::from_objects(&[owner, owned("here"), owned("gone"), endpoints]).0;
         let names: Vec<_> =
             found.iter().map(|(kind, all)| (kind, Vec::from_iter(all.keys()))).collect();
         assert_eq!(json!(names), json!([["Secret", ["here"]], ["Widget in deletion", ["w"]]]));
