@@ -19,7 +19,7 @@ const MAX_UNDECIDED: usize = 10;
 const MAX_GUESSES: usize = 100;
 
 /// Among findings about one object, the first explains it. The rules for pods run before these.
-const RULES: [fn(&Context, &mut Vec<Finding>); 15] = [
+const RULES: [fn(&Context, &mut Vec<Finding>); 16] = [
     rules::claims::check,
     rules::shared_directories::check,
     rules::workloads::check,
@@ -28,6 +28,7 @@ const RULES: [fn(&Context, &mut Vec<Finding>); 15] = [
     network::ingresses::check,
     network::routes::check,
     network::gateways::check,
+    network::attachments::check,
     rules::deletions::check,
     rules::scaling::check,
     rules::rights::check,

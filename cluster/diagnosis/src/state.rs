@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::fields::{name, namespace};
 use crate::observed::Observed;
 use crate::rules::custom::Unready;
+use crate::rules::network::attachments::Attachment;
 use crate::{Infrastructure, Kind, Problem, Reference, Unchecked};
 
 /// kubectl's copy of the whole object.
@@ -68,6 +69,8 @@ pub struct Evidence {
     pub observed: Observed,
     /// The custom objects whose condition `Ready` is false.
     pub unready: Vec<Unready>,
+    /// Those that attach to Gateways and routes.
+    pub attachments: Vec<Attachment>,
     pub unchecked: Vec<Unchecked>,
 }
 

@@ -1,4 +1,4 @@
-//! The custom objects that are not ready, whatever their kind.
+//! The custom objects that are not ready or attach to a Gateway, whatever their kind.
 
 use std::collections::HashSet;
 use std::time::Instant;
@@ -9,6 +9,7 @@ use super::evidence::{TIME_LIMIT, skip};
 use super::{Error, JSON, Source, each, json};
 use crate::fields::{condition, elements, encode, text, uid};
 use crate::rules::custom::Unready;
+use crate::rules::network::attachments::Attachment;
 use crate::spec::strings;
 use crate::{Evidence, Kind, State};
 
@@ -63,6 +64,7 @@ fn list(
             skip(evidence, WHAT, &format!("there are too many to read all {}", kind.resource));
             return false;
         }
+        evidence.attachments.extend(Attachment::all_of(&kind.name, &object));
         if !condition(&object, "Ready").is_null() {
             judged.insert(uid(&object).to_owned());
             evidence.unready.extend(Unready::from_object(&kind.name, &kind.resource, &object));

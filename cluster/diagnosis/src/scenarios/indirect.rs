@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::shop::{Shop, ago, condition, owner, shop, streak};
 use crate::Kind;
+use crate::rules::network::attachments::Attachment;
 
 #[track_caller]
 pub fn mentions(shop: &Shop, words: &str, expected: bool) {
@@ -235,5 +236,38 @@ fn an_internal_class_is_not_private_beside_another() {
             .spec(Kind::Ingress, "shop", json!({"ingressClassName": "public"}))
             .with(Kind::Ingress, "admin", ingress);
         mentions(&shop, "as public as those of public", is_told);
+    }
+}
+
+#[test]
+fn a_guard_of_another_controller_is_missed_on_a_gateway_of_ours() {
+    let target =
+        |name| json!({"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": name});
+    for (controller, spec, is_told) in [
+        ("coracle.io/gateway", json!({"targetRefs": [target("door")]}), true),
+        ("coracle.io/gateway", json!({"targetSelectors": [{"kind": "Gateway"}]}), true),
+        (
+            "coracle.io/gateway",
+            json!({"selector": {"matchLabels": {"a.io/gateway-name": "door"}}}),
+            true,
+        ),
+        ("coracle.io/gateway", json!({"targetRef": target("other")}), false),
+        ("istio.io/gateway", json!({"targetRef": target("door")}), false),
+    ] {
+        let accepted = json!({"conditions": [{"type": "Accepted", "status": "True"}]});
+        let mut shop = shop()
+            .with(
+                Kind::GatewayClass,
+                "c",
+                json!({"spec": {"controllerName": controller}, "status": accepted}),
+            )
+            .with(
+                Kind::Gateway,
+                "door",
+                json!({"spec": {"gatewayClassName": "c"}, "status": accepted}),
+            );
+        let policy = json!({"metadata": {"namespace": "shop", "name": "login"}, "spec": spec});
+        shop.0.evidence.attachments = Attachment::all_of("AuthorizationPolicy", &policy);
+        mentions(&shop, "ignores the AuthorizationPolicy login", is_told);
     }
 }

@@ -1,5 +1,6 @@
 //! The way of a request from a route over its Service to a pod's socket.
 
+pub mod attachments;
 pub mod gateways;
 pub mod ingresses;
 pub mod isolation;
