@@ -78,6 +78,7 @@ fn keys_become_settings() {
             "--election-timeout=5000",
             "snapshot",
         ),
+        ("etcd-arg: heartbeat-interval=600", "--election-timeout=5000", "etcd-arg"),
         ("disable-kube-proxy: true\nkube-proxy-arg: proxy-mode=ipvs", "--no-proxy", "ipvs"),
         ("server: https://a:6443", "--server=https://a:6443", "--cluster-cidr"),
     ] {
