@@ -187,6 +187,7 @@ impl Running {
             idle: faults.idle(),
             sites: faults.sites(),
             has_needed_patience: faults.polls.has_held(),
+            has_held_in_vain: faults.polls.has_held_in_vain(),
             report,
             ..Outcome::default()
         }

@@ -50,6 +50,8 @@ pub struct Patience {
     pub limit: Duration,
     /// A poll is held once the test has repeated it for this long.
     pub hold_after: Option<Duration>,
+    /// The first so many polls that last as long are not held. They only check that nothing changes.
+    pub spared: usize,
 }
 
 #[derive(Default)]
@@ -63,9 +65,13 @@ struct State {
     disturbed: Option<Instant>,
     /// Start of the last wait for the controller.
     awaited: Option<Instant>,
-    /// True from a crash to the controller's next request.
+    /// True from a crash to the controller's next request, but for Leases.
     is_down: bool,
     has_held: bool,
+    has_held_in_vain: bool,
+    spared: usize,
+    /// Time of the last write to a resource that the test was polling.
+    news: Option<Instant>,
 }
 
 /// The reads of one path since the test's last write to that resource.
@@ -73,7 +79,9 @@ struct Series {
     resource: String,
     namespace: String,
     first: Instant,
+    previous: Instant,
     last: Instant,
+    is_spared: bool,
 }
 
 fn key(request: &Request) -> Key {
@@ -106,14 +114,16 @@ impl Polls {
         if request.is_component || patience.hold_after.is_none_or(|after| waited < after) {
             return;
         }
+        let Some(previous) = self.state().begin_hold(request, patience.spared) else { return };
         let _held = self.held.subscribe();
-        self.state().has_held = true;
         self.begin_wait();
         let begun = Instant::now();
         while begun.elapsed() < patience.limit && self.is_recovering(patience.limit) {
             sleep(CHECK_INTERVAL).await;
         }
-        self.state().reads.remove(&key(request));
+        let mut state = self.state();
+        state.has_held_in_vain |= state.news.is_none_or(|at| at < previous);
+        state.reads.remove(&key(request));
     }
 
     /// A controller may see in its cache that a write was stored, and so need not repeat it.
@@ -131,6 +141,11 @@ impl Polls {
 
     pub fn has_held(&self) -> bool {
         self.state().has_held
+    }
+
+    /// True if nothing that the test polled has changed during a hold, which has then only delayed the test.
+    pub fn has_held_in_vain(&self) -> bool {
+        self.state().has_held_in_vain
     }
 
     pub fn is_down(&self) -> bool {
@@ -165,10 +180,35 @@ impl Polls {
 }
 
 impl State {
+    /// Returns the time of the poll before this one, unless this one is among the first `spared`.
+    fn begin_hold(&mut self, request: &Request, spared: usize) -> Option<Instant> {
+        let series = self.reads.get_mut(&key(request))?;
+        if !series.is_spared && self.spared < spared {
+            (series.is_spared, self.spared) = (true, self.spared + 1);
+        }
+        self.has_held |= !series.is_spared;
+        (!series.is_spared).then_some(series.previous)
+    }
+
+    fn note_news(&mut self, request: &Request, now: Instant) {
+        // A held test reads nothing, so its polls count from the beginning of the hold.
+        let since = self.awaited.unwrap_or(now);
+        let is_polled = |series: &Series| {
+            series.resource == request.resource && series.last + MAX_INTERVAL > since
+        };
+        if !matches!(request.verb.as_str(), "get" | "list" | "watch")
+            && self.reads.values().any(is_polled)
+        {
+            self.news = Some(now);
+        }
+    }
+
     /// For a test's poll, returns how long the test has been repeating it.
     fn note(&mut self, request: &Request, may_be_tests: bool) -> Option<Duration> {
         let (key, now) = (key(request), Instant::now());
-        if !may_be_tests && std::mem::take(&mut self.is_down) {
+        self.note_news(request, now);
+        // A new process may wait a long time for the Lease of the one that has crashed.
+        if !may_be_tests && request.resource != "leases" && std::mem::take(&mut self.is_down) {
             self.disturbed = Some(now);
         }
         if self.failed.remove(&key) {
@@ -194,14 +234,16 @@ impl State {
         if let Some(series) = self.reads.get_mut(&key(request))
             && now - series.last < MAX_INTERVAL
         {
-            series.last = now;
+            series.previous = std::mem::replace(&mut series.last, now);
             return Some(now - series.first);
         }
         if self.reads.len() >= MAX_PATHS {
             self.reads.clear();
         }
         let (resource, namespace) = (request.resource.clone(), request.namespace.clone());
-        self.reads.insert(key(request), Series { resource, namespace, first: now, last: now });
+        let series =
+            Series { resource, namespace, first: now, previous: now, last: now, is_spared: false };
+        self.reads.insert(key(request), series);
         None
     }
 }
@@ -242,7 +284,7 @@ mod tests {
         for (reads, retry, expected) in [(3, 20, 3), (4, 20, 26), (4, 100, 74)] {
             let (polls, begun) = (Polls::default(), Instant::now());
             let hold_after = Some(Duration::from_secs(3));
-            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after });
+            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared: 0 });
             polls.note_fault(&request("update", ""), true);
             let test = async {
                 for _ in 0..reads {
@@ -256,6 +298,28 @@ mod tests {
                 polls.admit(&request("update", ""), false).await;
             };
             assert_eq!(tokio::join!(test, controller).0, expected);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_hold_is_in_vain_unless_a_polled_resource_is_written() {
+        for (verb, spared, expected) in
+            [("update", 0, (true, false)), ("watch", 0, (true, true)), ("watch", 1, (false, false))]
+        {
+            let (polls, hold_after) = (Polls::default(), Some(Duration::from_secs(1)));
+            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared });
+            let test = async {
+                for _ in 0..3 {
+                    polls.admit(&request("get", ""), true).await;
+                    sleep(Duration::from_secs(1)).await;
+                }
+            };
+            let controller = async {
+                sleep(Duration::from_secs(5)).await;
+                polls.admit(&request(verb, ""), false).await;
+            };
+            tokio::join!(test, controller);
+            assert_eq!((polls.has_held(), polls.has_held_in_vain()), expected, "{verb} {spared}");
         }
     }
 

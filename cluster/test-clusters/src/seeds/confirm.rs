@@ -32,12 +32,17 @@ impl Search<'_> {
         let (seed, limit) = (suspect.finding.seed, base::duration::format(self.options.patience));
         eprintln!("confirming seed {seed}; a late controller gets up to {limit} (--patience) ...");
         let mut hold_after = self.near_timeout(&suspect.run.outcome);
+        let (mut spared, mut seen) = (0, vec![harm]);
         for _ in 0..REPLAYS {
-            let run = self.replay_patiently(suspect, hold_after)?;
+            let run = self.replay_patiently(suspect, hold_after, spared)?;
             let outcome = &run.outcome;
             let again = self.usual.judge(outcome);
             let Some(again) = again.filter(|again| harm.is_warning() || !again.harm.is_warning())
             else {
+                if outcome.has_held_in_vain {
+                    spared += 1;
+                    continue;
+                }
                 if outcome.has_needed_patience && outcome.fired == suspect.finding.rules {
                     return Ok(Verdict::Late);
                 }
@@ -47,7 +52,7 @@ impl Search<'_> {
             if again.harm == Harm::Suite && self.has_caught_up(outcome) {
                 return Ok(Verdict::Late);
             }
-            suspect.is_repeated |= again.harm == harm;
+            suspect.is_repeated |= again.harm == suspect.finding.failure.harm;
             // The test has given up sooner than before, so nothing has waited for the controller.
             let sooner = self
                 .near_timeout(outcome)
@@ -59,13 +64,18 @@ impl Search<'_> {
             if outcome.has_given_up {
                 eprintln!("seed {seed}: the failed request has not come again");
             }
-            if again.harm != harm {
+            let is_repeated = seen.contains(&again.harm);
+            seen.push(again.harm);
+            if again.harm != suspect.finding.failure.harm {
                 (suspect.finding.failure, suspect.finding.symptom) = (again, run.symptom()?);
-                suspect.run = run;
+                (suspect.run, suspect.is_repeated) = (run, is_repeated);
             }
-            return Ok(Verdict::Confirmed);
+            if is_repeated {
+                return Ok(Verdict::Confirmed);
+            }
         }
-        Ok(if !suspect.is_repeated {
+        // Other objects count only in a run that has waited for the usual ones.
+        Ok(if !suspect.is_repeated || !suspect.finding.failure.harm.is_disturbance() {
             Verdict::Unrepeated
         } else if self.has_awaited_come(&suspect.run.outcome) {
             Verdict::Late
@@ -110,10 +120,11 @@ impl Search<'_> {
         &mut self,
         suspect: &Suspect,
         hold_after: Option<Duration>,
+        spared: usize,
     ) -> anyhow::Result<Finished> {
         let (finding, limit) = (&suspect.finding, self.options.patience);
         let time_limit = self.time_limit.map(|usual| usual.saturating_add(limit).saturating_mul(2));
-        let patience = Some(Patience { limit, hold_after });
+        let patience = Some(Patience { limit, hold_after, spared });
         let order = Order { patience, time_limit, ..self.order(&finding.rules) };
         self.perform(&format!("seed {} with patience", finding.seed), order, &finding.rules)
     }

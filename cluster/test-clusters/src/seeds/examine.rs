@@ -38,6 +38,7 @@ impl Search<'_> {
         };
         let failure = self.usual.judge(&run.outcome).filter(|failure| !self.has_warned_of(failure));
         let Some(failure) = failure else { return Ok(case) };
+        let mut others = run.outcome.fired.clone();
         let Some(mut suspect) = self.shrink(seed, run, failure)? else {
             eprintln!("seed {seed} is no failure: runs without faults do the same");
             return Ok(case);
@@ -62,7 +63,15 @@ impl Search<'_> {
                     "seed {seed} is no failure: the controller recovers from {listed}, but later than the suite waits"
                 );
                 eprintln!("{}", case.details);
-                return Ok(case);
+                // A rule that only delays may have hidden one that breaks.
+                let count = others.len();
+                others.retain(|rule| !suspect.finding.rules.contains(rule));
+                if others.is_empty() || others.len() == count {
+                    return Ok(case);
+                }
+                let run = self.trial(&format!("the rest of seed {seed}"), &others)?;
+                let rest = self.examine(seed, run)?;
+                return Ok(if rest.details.is_empty() { case } else { rest });
             }
             Verdict::Unrepeated => {
                 Some(format!("{} once, but no replay does, with {listed}", failure.text))
@@ -112,9 +121,14 @@ impl Search<'_> {
         let latest =
             failed.sequence.iter().rev().filter(|rule| fired.len() > 2 && fired.contains(rule));
         let likeliest: Vec<FaultRule> = latest.take(LIKELIEST).cloned().collect();
+        let mut worse = None;
         let mut attempt = |rules: &[FaultRule]| -> anyhow::Result<_> {
             let run = self.trial(&name, rules)?;
-            if self.usual.judge(&run.outcome).is_none_or(|again| again.harm != failure.harm) {
+            let Some(again) = self.usual.judge(&run.outcome) else { return Ok(None) };
+            if again.harm != failure.harm {
+                if failure.harm.is_warning() && !again.harm.is_warning() && !rules.is_empty() {
+                    worse = Some((run, again));
+                }
                 return Ok(None);
             }
             (failed, is_repeated) = (run, true);
@@ -123,6 +137,10 @@ impl Search<'_> {
         let alone =
             likeliest.into_iter().find_map(|rule| attempt(&[rule]).transpose()).transpose()?;
         let rules = shrink(alone.unwrap_or(fired), attempt)?;
+        // A warning must not hide a failure.
+        if let Some((run, failure)) = worse {
+            return self.shrink(seed, run, failure);
+        }
         // Shrinking ends with a run without faults, which may have shown that the difference is a usual one.
         let Some(failure) = self.usual.judge(&failed.outcome) else { return Ok(None) };
         let finding =

@@ -154,8 +154,10 @@ impl<'a> Search<'a> {
                 failure.text
             );
         }
-        if !self.usual.inventories.is_empty() {
-            self.trial(WITHOUT_FAULTS, &[])?;
+        if !self.usual.inventories.is_empty() && !self.trial(WITHOUT_FAULTS, &[])?.has_passed() {
+            eprintln!(
+                "warning: a second run without faults has failed, so the suite is flaky, and fields may not be compared"
+            );
         }
         Ok(1)
     }

@@ -12,7 +12,7 @@ const QUIET: Duration = Duration::from_millis(300);
 /// Longest wait for a restart, and then for quiet.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PATIENT_TIMEOUT: Duration = Duration::from_secs(15);
-/// Time after the last fault in which any run may still reach the usual objects. It covers a `Retry-After` and
+/// Time after the suite in which any run may still reach the usual objects. It covers a `Retry-After` and
 /// client-go's pause before it lists again.
 const BRIEF_RECOVERY: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -29,6 +29,10 @@ pub async fn settle(running: &Running, code: Option<u8>, order: &Order) -> anyho
     let mut is_quiet = running.recorder.is_quiet(QUIET, TIMEOUT).await;
     // A suite that has failed has left out steps, so its objects are not expected to be the usual ones.
     let brief = if code == Some(0) { BRIEF_RECOVERY } else { Duration::ZERO };
+    // Also without faults: a run that is judged in haste would make its wrong number a usual one.
+    if !brief.is_zero() && !order.usual.is_empty() {
+        polls.begin_wait();
+    }
     let mut inventory = await_usual(running, &order.usual, brief).await?;
     let mut has_needed_patience = polls.has_held();
     if let Some(patience) = order.patience {

@@ -60,6 +60,8 @@ pub struct Outcome {
     pub endless: Vec<Loop>,
     /// True if a poll was held, or if the controller has settled only in the time that patience added.
     pub has_needed_patience: bool,
+    /// True if a hold has only delayed the test, and so may have removed a race.
+    pub has_held_in_vain: bool,
     /// True if a request that a fault has failed has not come again.
     pub has_given_up: bool,
 }
@@ -77,6 +79,7 @@ impl Outcome {
             }
             merged.fired.extend(other.fired);
             merged.has_needed_patience |= other.has_needed_patience;
+            merged.has_held_in_vain |= other.has_held_in_vain;
             merged.report.denials.extend(other.report.denials);
             merged.report.refusals.extend(other.report.refusals);
             merged.report.loops.extend(other.report.loops);
