@@ -74,13 +74,13 @@ impl Search<'_> {
                 return Ok(Verdict::Confirmed);
             }
         }
-        // Other objects count only in a run that has waited for the usual ones.
-        Ok(if !suspect.is_repeated || !suspect.finding.failure.harm.is_disturbance() {
-            Verdict::Unrepeated
-        } else if self.has_awaited_come(&suspect.run.outcome) {
+        Ok(if self.has_awaited_come(&suspect.run.outcome) {
             Verdict::Late
-        } else {
+        } else if suspect.is_repeated && suspect.finding.failure.harm.is_disturbance() {
             Verdict::Confirmed
+        } else {
+            // Other objects count only in a run that has waited for the usual ones.
+            Verdict::Unrepeated
         })
     }
 
