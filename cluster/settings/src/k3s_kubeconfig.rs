@@ -15,7 +15,9 @@ const NAMING: [&str; 5] = ["- name: ", "  name: ", CLUSTER, USER, "current-conte
 pub fn text(admin: &str, former: Option<&str>) -> Option<String> {
     let cluster = only_field(admin, CLUSTER)?;
     // Up to 0.2.0 the file had the administrator's names. New ones could lead its users' commands to another cluster.
-    if cluster != NAME && former.is_some_and(|text| fields(text, CLUSTER).any(|it| it == cluster)) {
+    if cluster != NAME
+        && former.is_some_and(|text| fields(text, CLUSTER).any(|name| name == cluster))
+    {
         return with_second_context(admin, cluster);
     }
     let rename = |line: &str| match NAMING.into_iter().find(|start| line.starts_with(start)) {
@@ -28,8 +30,8 @@ pub fn text(admin: &str, former: Option<&str>) -> Option<String> {
 /// True for a file with k3s's names that no server of Coracle has written.
 pub fn is_foreign(text: &str, admin: &str) -> bool {
     // kubectl drops the mark when it changes the file.
-    let is_own_cluster =
-        fields(admin, AUTHORITY).any(|own| fields(text, AUTHORITY).any(|it| it == own));
+    let is_own_cluster = fields(admin, AUTHORITY)
+        .any(|own| fields(text, AUTHORITY).any(|authority| authority == own));
     fields(text, CLUSTER).any(|name| name == NAME) && !text.starts_with(MARK) && !is_own_cluster
 }
 

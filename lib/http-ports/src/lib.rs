@@ -1,4 +1,4 @@
-//! Who serves the servers' ports 80 and 443, and why: the built-in proxy, k3s's Traefik, or both.
+//! The owner of the servers' ports 80 and 443, with its reason: the built-in proxy, k3s's Traefik, or both.
 //!
 //! The fact lies on Traefik's IngressClass. Its labels tell how far the installation has come, and its annotation has
 //! the decision of `proxy::ports`. Everything that reports on these ports reads an [`Owner`].

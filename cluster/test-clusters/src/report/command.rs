@@ -21,7 +21,7 @@ enum Form {
     Html,
     /// The smallest roles that would have sufficed, with their bindings
     Role,
-    /// What `coracle run` prints after a failure; the kits add it to a failed test
+    /// The summary that `coracle run` prints after a failure; the kits add it to a failed test
     #[value(hide = true)]
     Summary,
 }

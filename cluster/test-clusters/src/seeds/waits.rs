@@ -1,4 +1,4 @@
-//! What a test was waiting for when it failed, as the timeline shows it. Pure.
+//! A failed test's polls and watches, as the timeline shows them. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -126,8 +126,8 @@ async fn trace_request(
     faults.extend(objects.owner.problem());
     faults.extend(of_gateways::faults(&inquiry, door.as_ref(), first.works));
     let unserved = inputs.unserved_ingresses(&objects.owner, config.has_ingresses);
-    let of_ingresses = built.faults.iter().filter(|it| it.reason != DIFFERENT_DEFAULTS);
-    let of_ingresses = of_ingresses.map(|it| (&it.object, &it.message));
+    let of_ingresses = built.faults.iter().filter(|fault| fault.reason != DIFFERENT_DEFAULTS);
+    let of_ingresses = of_ingresses.map(|fault| (&fault.object, &fault.message));
     let of_ingresses = of_ingresses.chain(unserved.iter().map(|(ingress, why)| (ingress, why)));
     let of_ingresses = of_ingresses.filter(|(ingress, _)| names(ingress, &asked.host.name));
     faults.extend(of_ingresses.map(|(it, why)| format!("Ingress {}: {why}", ObjectKey::of(&**it))));
@@ -204,10 +204,11 @@ fn through_traefik(Inquiry { asked, objects, .. }: &Inquiry<'_>, inputs: &Inputs
     let mut named = inputs.foreign_ingresses(owner);
     named.retain(|ingress| names(ingress, &asked.host.name));
     let served = named.iter().filter(|ingress| is_of_traefik(ingress, &inputs.classes));
-    steps.extend(served.map(|it| {
-        format!("Ingress {} has this host, and Traefik serves it", ObjectKey::of(&**it))
+    steps.extend(served.map(|ingress| {
+        format!("Ingress {} has this host, and Traefik serves it", ObjectKey::of(&**ingress))
     }));
-    let works = steps.len() > 1 || !named.iter().any(|it| is_displaced(it, &inputs.classes, owner));
+    let works = steps.len() > 1
+        || !named.iter().any(|ingress| is_displaced(ingress, &inputs.classes, owner));
     steps.push(
         "Traefik's rules are not traced; see `kubectl -n kube-system logs deployment/traefik`"
             .to_owned(),

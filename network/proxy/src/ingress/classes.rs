@@ -74,8 +74,9 @@ pub fn class(ingress: &Ingress) -> Option<&String> {
 
 /// True if k3s's Traefik serves the Ingress, where there is one.
 pub fn is_of_traefik(ingress: &Ingress, classes: &Cache<IngressClass>) -> bool {
-    class(ingress)
-        .is_none_or(|name| classes.find("", name).map_or(name == "traefik", |it| is_packaged(&*it)))
+    class(ingress).is_none_or(|name| {
+        classes.find("", name).map_or(name == "traefik", |found| is_packaged(&*found))
+    })
 }
 
 /// True if the built-in controller serves the Ingress.

@@ -1,4 +1,4 @@
-//! What ingress-nginx does unasked, for the Ingresses that name its class.
+//! The defaults of ingress-nginx, for the Ingresses that name its class.
 //!
 //! Its guards apply: the redirect to HTTPS, and HSTS. Its limits do not, because installations raise them in the
 //! controller's ConfigMap, which no Ingress shows. An event names each default that stays different.

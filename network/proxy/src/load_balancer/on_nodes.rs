@@ -181,7 +181,7 @@ fn other_writer(service: &Arc<Service>, own: &[IpAddr]) -> Option<Fault<Service>
         .status
         .published()
         .into_iter()
-        .find(|it| is_foreign(it) && !written.contains(it))?;
+        .find(|address| is_foreign(address) && !written.contains(address))?;
     let message = format!(
         "another load balancer has given this Service {address}, which the built-in one takes back; to use the other, \
          set spec.loadBalancerClass, or restart with k3s's `disable: servicelb` or without --load-balancer-on-nodes"

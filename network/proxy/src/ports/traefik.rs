@@ -1,4 +1,4 @@
-//! What Traefik's own configuration says: the arguments of its pods, and the rules of its routes.
+//! Traefik's own configuration: the arguments of its pods, and the rules of its routes.
 
 use k8s_openapi::NamespaceResourceScope as Namespaced;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -31,8 +31,10 @@ impl Attachment {
         let spec = &object["spec"];
         let listed = ["targetRefs", "targetSelectors"].map(|field| elements(&spec[field]));
         let named = listed.into_iter().flatten().chain([&spec["targetRef"]]);
-        let named = named.filter(|it| it["group"].as_str().is_none_or(|group| group == GROUP));
-        let named = named.filter_map(|it| Some((it["kind"].as_str()?, text(it, "/name"))));
+        let named =
+            named.filter(|target| target["group"].as_str().is_none_or(|group| group == GROUP));
+        let named =
+            named.filter_map(|target| Some((target["kind"].as_str()?, text(target, "/name"))));
         let labels = pairs(&spec["selector"]["matchLabels"]);
         let selected = labels.filter(|(key, _)| key.ends_with(GATEWAY_LABEL));
         let attachment = |(target_kind, target_name): (&str, &str)| Self {
@@ -61,16 +63,16 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
     }
     let is_ours = |object: &Value, path: &str| text(object, path).starts_with("coracle.");
     let mut classes = further_gateway_classes(state);
-    let own = state.all(Kind::GatewayClass).filter(|it| is_ours(it, "/spec/controllerName"));
+    let own = state.all(Kind::GatewayClass).filter(|class| is_ours(class, "/spec/controllerName"));
     classes.extend(own.map(|class| name(class).to_owned()));
     let is_served = |object: &Value| {
         classes.contains(text(object, "/spec/gatewayClassName"))
             || elements(&object["status"]["parents"])
                 .iter()
-                .any(|it| is_ours(it, "/controllerName"))
+                .any(|parent| is_ours(parent, "/controllerName"))
     };
     for kind in [Kind::Gateway].into_iter().chain(Kind::GATEWAY_ROUTES) {
-        for object in state.all(kind).filter(|it| is_served(it)) {
+        for object in state.all(kind).filter(|object| is_served(object)) {
             let attached = attachments.iter().filter(|one| one.is_on(kind, object));
             findings
                 .extend(attached.map(|one| finding(context, &Reference::to(kind, object), one)));

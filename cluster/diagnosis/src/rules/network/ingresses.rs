@@ -35,13 +35,17 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
 fn classes_at_one_address(context: &Context) -> Option<Finding> {
     let classes = context.state.all(Kind::IngressClass);
     let own: Vec<&Value> = classes
-        .filter(|it| text(it, "/spec/controller").starts_with("coracle."))
-        .filter(|it| context.state.all(Kind::Ingress).any(|one| class(one) == Some(name(it))))
+        .filter(|offered| text(offered, "/spec/controller").starts_with("coracle."))
+        .filter(|offered| {
+            context.state.all(Kind::Ingress).any(|one| class(one) == Some(name(offered)))
+        })
         .collect();
     let is_private =
-        |it: &Value| ["internal", "private"].iter().any(|word| name(it).contains(word));
-    let (private, public) =
-        (own.iter().find(|it| is_private(it))?, own.iter().find(|it| !is_private(it))?);
+        |offered: &Value| ["internal", "private"].iter().any(|word| name(offered).contains(word));
+    let (private, public) = (
+        own.iter().find(|offered| is_private(offered))?,
+        own.iter().find(|offered| !is_private(offered))?,
+    );
     let message = format!(
         "its Ingresses are as public as those of {}; the built-in proxy serves all classes at the same addresses; \
          give them nginx.ingress.kubernetes.io/allowlist-source-range",

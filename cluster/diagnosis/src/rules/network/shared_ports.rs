@@ -1,6 +1,6 @@
-//! What is lost between the built-in proxy and another program at the ports 80 and 443.
+//! The losses between the built-in proxy and another program at the ports 80 and 443.
 
-use http_ports::{Owner, REPLACES, Sharing, is_guard, is_wish};
+use http_ports::{AWAITS, Owner, REPLACES, Sharing, is_guard, is_wish};
 use serde_json::Value;
 
 use super::ingresses::class;
@@ -60,9 +60,9 @@ pub fn check(context: &Context, findings: &mut Vec<Finding>) {
 /// Without its class, nothing records that Traefik has the ports.
 fn without_class(context: &Context) -> Option<Finding> {
     let mut services = context.state.within(Kind::Service, "kube-system");
-    let traefik = services.find(|it| it["metadata"]["labels"][REPLACES].is_string())?;
+    let traefik = services.find(|service| service["metadata"]["labels"][REPLACES].is_string())?;
     let mut classes = context.state.all(Kind::IngressClass);
-    let is_awaited = classes.any(|it| it["metadata"]["labels"][http_ports::AWAITS].is_string());
+    let is_awaited = classes.any(|class| class["metadata"]["labels"][AWAITS].is_string());
     let message = "Traefik has no IngressClass, so the built-in proxy cannot serve beside it; \
         set ingressClass.enabled in its values";
     let subject = Reference::to(Kind::Service, traefik);
@@ -70,7 +70,7 @@ fn without_class(context: &Context) -> Option<Finding> {
         .then(|| context.finding(Rank::Warning, &subject, "PortsInConflict", message))
 }
 
-/// What an Ingress of Traefik's class asks for and does not get.
+/// The guard, certificate or annotation that an Ingress of Traefik's class goes without.
 fn loss(ingress: &Value, owner: &Owner) -> Option<(&'static str, String)> {
     let annotations = || pairs(&ingress["metadata"]["annotations"]);
     let find = |test: fn(&str, &str) -> bool| annotations().find(|(key, value)| test(key, value));

@@ -216,7 +216,7 @@ fn add_store(keys: &Keys, flags: &mut Flags) {
         flags.add_argument(&field, Part::Store, name, value);
     }
     // k3s waits longer for an election than etcd, so its files may slow the heartbeat alone.
-    let heartbeat = flags.value(key!("heartbeat-interval")).and_then(|it| it.parse::<u64>().ok());
+    let heartbeat = flags.value(key!("heartbeat-interval")).and_then(|ms| ms.parse::<u64>().ok());
     if heartbeat.is_some_and(|ms| ms > 200) && !flags.has(key!("election-timeout")) {
         flags.add_own(keys.field("etcd-arg"), key!("election-timeout"), "5000");
     }
