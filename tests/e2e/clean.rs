@@ -58,6 +58,24 @@ fn the_data_of_an_ephemeral_cluster_goes_without_a_node_too() {
     eventually("the end of its directory", || cluster.files() == 0);
 }
 
+#[test]
+fn an_ephemeral_cluster_that_ends_during_its_start_leaves_nothing() {
+    let shell = tests::Shell::new();
+    shell.ok("mkdir tmp");
+    // The moments before the reaper runs, and while a node builds its root.
+    for (file, signal) in [("lock", "TERM"), ("nodes/*/root", "TERM"), ("nodes/*/root", "KILL")] {
+        shell.ok(&format!(
+            "TMPDIR=$PWD/tmp coracle up --ephemeral --isolated --secure-port 0 &>log &
+            until compgen -G 'tmp/*/{file}' >/dev/null; do kill -0 $!; done
+            kill -{signal} $!; wait $! || true"
+        ));
+        let what = format!("the end of its directory after {signal} at {file}");
+        // The reaper has the directory on its command line.
+        let left = r#"grep -sl "$PWD/tm[p]/" /proc/*/cmdline || true; ls -A tmp"#;
+        eventually(&what, || shell.ok(left).is_empty());
+    }
+}
+
 fn record(tag: &str) -> PathBuf {
     Path::new("/run/coracle/clusters").join(format!("{tag}.json"))
 }

@@ -24,6 +24,7 @@ use run_process::inside::HALTING;
 use serde::{Deserialize, Serialize};
 
 use super::crash_loop::CrashLoop;
+use super::presence;
 use super::root::{Root, cover_resolver};
 
 /// The hidden command of this process.
@@ -46,6 +47,8 @@ pub(super) struct Spec {
     pub command: NodeCommand,
     /// For a node that outlives the machine's process.
     pub socket: Option<PathBuf>,
+    /// The file that [`presence`] locks. Release 0.2.0 names none.
+    pub presence: Option<PathBuf>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -100,7 +103,9 @@ fn serve() -> anyhow::Result<ExitCode> {
     let socket = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
     let mut input = BufReader::new(socket);
     let line = input.by_ref().lines().next().context("no node is described")??;
-    let Spec { name, root, mut command, socket } = serde_json::from_str(&line)?;
+    let Spec { name, root, mut command, socket, presence } = serde_json::from_str(&line)?;
+    // Only the end of this process releases it.
+    std::mem::forget(presence.map(|path| presence::hold(&path, input.get_ref())).transpose()?);
     // Ctrl-C is for the machine's process.
     setsid()?;
     sethostname(&name).context("cannot set the host name")?;

@@ -34,6 +34,7 @@ mod node_network;
 mod orders;
 mod places;
 mod plan;
+mod presence;
 mod process;
 pub mod published;
 mod root;

@@ -20,6 +20,7 @@ use settings::{Key, Role, Values, key};
 
 use super::image_cache;
 use super::init::{NodeCommand, PROGRAM, SOCKET, Spec};
+use super::presence;
 use super::root::{File, Mount, Root, Tree};
 
 /// The port of a control plane's store within its node.
@@ -197,7 +198,8 @@ impl Plan {
         ];
         let variables = self.with_confinement(variables);
         let command = NodeCommand { program: program.into(), words, variables };
-        Spec { name: all.name(number), root, command, socket: None }
+        let presence = Some(presence::lock_path(&self.data_dir));
+        Spec { name: all.name(number), root, command, socket: None, presence }
     }
 
     /// An agent with the machine's files, whose data directory is `directory`. `resolver` is its `resolv.conf`.
@@ -234,6 +236,7 @@ impl Plan {
             },
             command: NodeCommand { program: self.program.clone(), words, variables },
             socket: Some(directory.join(SOCKET)),
+            presence: Some(presence::lock_path(&self.data_dir)),
         }
     }
 

@@ -58,5 +58,6 @@ pub fn end(directories: impl IntoIterator<Item = impl AsRef<Path>>) {
 pub fn sweep(data_dir: &Path) {
     let parent = Entry::Nodes.at(data_dir);
     end(base::file::list(&parent).iter().flatten().map(|name| parent.join(name)));
+    super::presence::await_absence(data_dir);
     super::cgroups::sweep(data_dir);
 }

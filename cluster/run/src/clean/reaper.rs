@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 
 use anyhow::Context;
-use nix::sys::signal::{SigHandler, Signal, signal};
+use nix::sys::signal::{SigHandler, SigSet, SigmaskHow, Signal, signal};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
@@ -27,7 +27,21 @@ pub struct Reaper {
     data_dir: PathBuf,
 }
 
+/// The former signal mask, which is restored on drop. The signals that have come meanwhile are delivered then.
+pub struct DeferredSignals(SigSet);
+
+impl Drop for DeferredSignals {
+    fn drop(&mut self) {
+        let _ = self.0.thread_set_mask(); // Fails only for an invalid operation.
+    }
+}
+
 impl Reaper {
+    /// Holds back the signals that end a cluster. Must be called before any thread exists.
+    pub fn defer_signals() -> nix::Result<DeferredSignals> {
+        SigSet::from_iter(IGNORED).thread_swap_mask(SigmaskHow::SIG_BLOCK).map(DeferredSignals)
+    }
+
     /// Starts it. `lock` is the locked file, which it opens anew.
     pub fn start(data_dir: &Path, lock: &Path) -> anyhow::Result<Self> {
         // Not by its path: the file may have been replaced, or be out of this user's reach.

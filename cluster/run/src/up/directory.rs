@@ -27,9 +27,12 @@ impl DataDir {
     /// Opens and locks the directory named by the options; creates it if missing.
     pub fn open(options: &Settings) -> anyhow::Result<Self> {
         let chosen = settings::kinds::owned(&options.data_dir);
+        // A temporary directory would stay if a signal ended the process before its reaper runs.
+        let is_made = chosen.is_none() && (options.ephemeral || options.memory);
+        let _deferred = is_made.then(Reaper::defer_signals).transpose()?;
         let (path, temporary) = match chosen {
             Some(path) => (path, None),
-            None if options.ephemeral || options.memory => {
+            None if is_made => {
                 let temporary = temporary_directory(options.memory)?;
                 (temporary.path().to_owned(), Some(temporary))
             }

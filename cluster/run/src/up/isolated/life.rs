@@ -6,7 +6,7 @@ use anyhow::Context;
 use client::EventRecorder;
 use local::nodes::Roster;
 use local::service::{data_disk, notify};
-use run_isolated::{Fleet, LivePorts, NodeNetwork, cgroups, choice, enter, machine};
+use run_isolated::{Fleet, LivePorts, NodeNetwork, choice, enter, machine, sweep};
 use run_process::endpoint::{Address, Endpoint, Facts, NodeControl, PortControl};
 use run_process::faults::{Faults, READ_ONLY};
 use run_process::host::runtime;
@@ -53,7 +53,7 @@ pub fn run(
         supervisor: Supervisor::default(),
     };
     let result = runtime::serve_small(life.run(roster, preload));
-    cgroups::sweep(data_dir.path());
+    sweep(data_dir.path());
     // `run.json` exists only while the cluster runs.
     let _ = std::fs::remove_file(data_dir.run_file());
     result
