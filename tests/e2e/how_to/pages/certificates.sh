@@ -8,6 +8,7 @@ prints differ "! cmp old.key $pki/apiserver.key"
 coracle certs kubeconfig user --client-name developer >developer.conf
 kubectl --kubeconfig developer.conf auth whoami
 run 'revoke-certificate'
+printed 'revoked CN=developer'
 rejected 'Unauthorized|logged in|tls: ' 'kubectl --kubeconfig developer.conf auth whoami' 'kubectl auth whoami'
 
 cp "$ADMIN" leaked.conf
@@ -21,6 +22,7 @@ kubectl get nodes
 prints Unauthorized "$with_token"
 rejected 'Unauthorized|logged in|tls: ' "$with_certificate" 'kubectl get nodes'
 run 'rotate-ca all'
+printed 'a successor is trusted'
 test -f $pki/ca.next.crt
 
 certificate ca external
