@@ -6,7 +6,7 @@ from pathlib import Path
 
 CRATE = Path(__file__).resolve().parent
 ROOT = CRATE.parents[1]
-HINT = "see docs/design/next-kubernetes.md"
+HINT = "see lib/kubernetes/README.md"
 
 
 def find(pattern: str, path: Path) -> list[str]:

@@ -1,1 +1,1 @@
-"""Faults for a whole cluster under load. docs/design/chaos.md describes a run and its checks."""
+"""Faults for a whole cluster under load. README.md describes a run and its checks."""

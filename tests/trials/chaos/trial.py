@@ -24,7 +24,7 @@ from .widgets import Upgrades
 from .workload import Workload, install
 from .writes import BATCH, Writer, burst, recorded_values
 
-# The promised times, in seconds. docs/design/chaos.md states them.
+# The promised times, in seconds. README.md states them.
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
 # Seconds between two steps of the load.
 WRITE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 6, 15, 0.5

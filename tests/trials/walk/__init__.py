@@ -1,1 +1,1 @@
-"""A seeded walk over the commands of a cluster's life. docs/design/walk.md describes it."""
+"""A seeded walk over the commands of a cluster's life. README.md describes it."""

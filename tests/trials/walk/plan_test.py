@@ -7,7 +7,7 @@ from pathlib import Path
 from .plan import deck, name_of, plan
 from .shapes import SHAPES
 
-MANUAL = Path(__file__).resolve().parents[3] / "docs/design/walk.md"
+README = Path(__file__).with_name("README.md")
 
 
 class Plan(unittest.TestCase):
@@ -22,8 +22,8 @@ class Plan(unittest.TestCase):
         for steps in map(deck, SHAPES.values()):
             self.assertCountEqual(plan(steps, "1", len(steps)), steps)
 
-    def test_the_manual_lists_the_steps(self) -> None:
-        section = MANUAL.read_text().split("## Steps")[1].split("\n## ")[0]
+    def test_the_readme_lists_the_steps(self) -> None:
+        section = README.read_text().split("## Steps")[1].split("\n## ")[0]
         first_column = "".join(re.findall(r"^\|([^|]*)", section, re.MULTILINE))
         names = {name_of(step) for shape in SHAPES.values() for step in deck(shape)}
         self.assertEqual(set(re.findall(r"`(.*?)`", first_column)), names)
