@@ -1,3 +1,5 @@
+# The commands without --cluster follow kubectl's context.
+unset CORACLE_DATA_DIR
 run 'get nodes'
 printed coracle-worker2
 run 'node add'
