@@ -23,6 +23,9 @@ printed 'kubernetes-admin scaled Deployment shop/web'
 printed '+ spec.replicas: 0'
 number=$(coracle history --kind secret --verb create -n shop | awk '/password/ { print $1 }')
 prints '+ data.word: "(hidden)"' "coracle history $number"
+coracle history -n shop --user kubernetes-admin
+coracle history --kind deploy,pvc --verb create,delete --exclude-user developer
+coracle history --since 2d3h --until 14:05
 run '-o html'
 grep -q '"isHistory":true' history.html
 
@@ -126,9 +129,8 @@ printed 'and 1 released volume'
 [ -z "$(ls -A data/volumes/.bin)" ] || fail 'the bin is not empty'
 rejected 'no longer has its former state' 'coracle undo secret/password --yes' true
 
-replace /usr/local/bin "$HOME/tools"
-run 'kubectl-history'
-printed 'deleted Secret shop/password'
+ln -s "$BINARY" tools/kubectl-history
+prints 'deleted Secret shop/password' 'kubectl history --since 1h'
 
 prints 'all changes since' 'coracle status'
 prints coracle_history_deletions_since_seconds 'kubectl get --raw /metrics'
