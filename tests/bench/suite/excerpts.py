@@ -13,6 +13,8 @@ class Excerpt:
     peer: tuple[str, str] | None = None
     # Selects one of the figures that share a name.
     unit: str | None = None
+    # Shortens a row that is sorted by its ratios to so many lines and the mean.
+    worst: int | None = None
 
     def of(self, results: Results) -> Outcome:
         shown = Outcome()
@@ -30,6 +32,8 @@ class Excerpt:
                 shown.figures += [replace(one, name=label) for one in found]
                 if row.figures and not found:
                     shown.missing.append(label)
+        kept = {*list(dict.fromkeys(one.name for one in shown.figures))[: self.worst], "**geometric mean**"}
+        shown.figures = [one for one in shown.figures if one.name in kept]
         return shown
 
 
@@ -65,8 +69,8 @@ EXCERPTS = {
             }
         }
     ),
-    "clients": Excerpt({"clients": {}}, UPSTREAM),
-    "growth": Excerpt({"growth": {}}),
+    "clients": Excerpt({"clients": {}}, UPSTREAM, worst=6),
+    "growth": Excerpt({"growth": {}}, worst=4),
     "store": Excerpt({"store": {}}, ETCD),
     "failover": Excerpt(
         {"failover": {"leader killed to next write": "leader killed", "leader stopped to next write": "leader hangs"}},

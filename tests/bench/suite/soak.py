@@ -52,18 +52,21 @@ class Gauge:
     unit: str
     # Growth up to this amount is noise, even where it is more than GROWTH_ALLOWED.
     slack: float = 0
+    # The amount by which each new process rises before it is level.
+    steps: float = 0
 
     def levels(self, samples: list[float]) -> tuple[float, float]:
         """The level of the third quarter of a run, and that of the last."""
         half, last = len(samples) // 2, len(samples) * 3 // 4
         return statistics.median(samples[half:last]), statistics.median(samples[last:])
 
-    def is_flat(self, samples: list[float]) -> bool:
+    def is_flat(self, samples: list[float], restarts: bool = False) -> bool:
         earlier, later = self.levels(samples)
-        return later - earlier <= max(self.slack, earlier * GROWTH_ALLOWED)
+        return later - earlier <= max(self.slack, earlier * GROWTH_ALLOWED, self.steps if restarts else 0)
 
 
-MEMORY = Gauge("private memory", "MiB", 2)
+# A server needs about 10 MiB more once it leads the controllers, and up to 19 MiB for the store's first scrub.
+MEMORY = Gauge("private memory", "MiB", 2, steps=29)
 DESCRIPTORS = Gauge("descriptors", "", 5)
 OTHER_FILES = Gauge("files outside the store", "MB", 2)
 DISK = Gauge("disk", "MB")
@@ -249,7 +252,7 @@ class Soak:
             figures[f"{gauge.name} of {server.name}, third and last quarter", gauge.unit] = (
                 f"{earlier:.0f}; {later:.0f}"
             )
-            if is_judged and not gauge.is_flat(samples):
+            if is_judged and not gauge.is_flat(samples, restarts=server is not self.servers[-1]):
                 failures.append(f"{gauge.name} of {server.name} is not flat: from {earlier:.1f} to {later:.1f}")
         outcome = Outcome.of(figures)
         outcome.failures, outcome.series = failures, self._series()

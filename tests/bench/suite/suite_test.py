@@ -206,6 +206,12 @@ class Soak(unittest.TestCase):
         for name, gauge, samples, flat in cases:
             self.assertEqual(gauge.is_flat(samples), flat, name)
 
+    def test_only_a_server_that_restarts_may_take_its_steps_late(self) -> None:
+        late, leak = [50.0] * 270 + [75.0] * 90, [50.0] * 270 + [90.0] * 90
+        self.assertTrue(soak.MEMORY.is_flat(late, restarts=True))
+        self.assertFalse(soak.MEMORY.is_flat(late))
+        self.assertFalse(soak.MEMORY.is_flat(leak, restarts=True))
+
     def test_the_disk_may_hold_two_snapshots_but_not_a_log_that_is_never_cut(self) -> None:
         data, index, reserve = 100, 135, 34
         during_snapshot = reserve + index + 3 * data

@@ -1,5 +1,5 @@
 //! Kubernetes' envelope on one machine: hollow nodes with the Deployments of upstream's load test, then steady
-//! churn with timed writes and lists. `docs/design/scale.md` tells the method.
+//! churn with timed writes and lists. `README.md` beside this file tells the method.
 
 mod churn;
 mod figures;
