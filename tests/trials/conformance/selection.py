@@ -1,10 +1,10 @@
-"""The selections of the official suite, and the tests that docs/conformance.md leaves out of them."""
+"""The selections of the official suite, and the tests that the README leaves out of them."""
 
 import re
 from pathlib import Path
 
-DOCUMENT = Path(__file__).resolve().parents[3] / "docs/conformance.md"
-HEADING = "### Tests that are left out"
+DOCUMENT = Path(__file__).with_name("README.md")
+HEADING = "## Tests that are left out"
 # Ginkgo's label filters. The second is that of Kubernetes' own job for kind, with network policies and without the first.
 # The third has the tests that this job leaves out for their time.
 LABELS = {
