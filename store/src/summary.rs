@@ -29,6 +29,7 @@ use crate::work;
 const MAGIC: &[u8] = b"CORSUM1\n";
 
 /// Starts in a row that may rely on a summary without a scrub between them. A member may never run long enough for one.
+/// The next start checks all files.
 pub(crate) const MAX_UNCHECKED_STARTS: u32 = 8;
 
 pub(crate) struct Summary {

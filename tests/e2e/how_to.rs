@@ -149,11 +149,10 @@ macro_rules! pages {
 }
 
 pages! {
-    access air_gapped api_server backup calico certificate_server certificates cfssl
-    cluster_from_a_file controller_report dashboard debug_pods dns encrypt_secrets envtest faults gateway hardening
-    high_availability hollow_pods https ingress inspect_a_cluster joining kubeadm
-    load_balancers local_registry manage_clusters monitoring network_policies nodes open_a_backup other_systems
+    access air_gapped api_server backup calico certificates cfssl cluster_from_a_file
+    controller_report damaged_store dashboard debug_pods dns encrypt_secrets faults gateway
+    hardening high_availability hollow_pods https ingress inspect_a_cluster joining kubeadm
+    load_balancers local_registry manage_clusters monitoring network_policies nodes other_systems
     own_images parts_alone pod_certificates pod_network registries replace_a_server runtimes
-    saved_states small_machines stand_in_for_kind storage store test_clock
-    test_clusters undo without_root
+    small_machines stand_in_for_kind storage store test_clock test_clusters undo without_root
 }

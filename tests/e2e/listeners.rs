@@ -1,4 +1,4 @@
-//! Every route of every listener, as every kind of client: the table of docs/reference/access.md.
+//! Every route of every listener, as every kind of client: the table of `listeners.md`.
 //! `UPDATE_DOCS=1` writes it.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use tests::{Cluster, Process, Up, coracle, eventually, isolate_network, openssl,
 
 use crate::security::{Credential, address, certificate, status, statuses};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/access.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/listeners.md");
 const KUBELET_ROUTES: &str = include_str!("../../kubelet-lite/src/server/routes.rs");
 const STORE_ROUTES: &str = include_str!("../../store/src/server/gateway/paths.rs");
 

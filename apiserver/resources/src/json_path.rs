@@ -5,7 +5,8 @@ use std::cmp::Ordering;
 
 use serde_json::Value;
 
-/// Maximum length of a path; it also limits how deep filters nest.
+/// Maximum length of a path; it also limits how deep filters nest. A table omits the printer column of a longer one,
+/// and all columns after it.
 const MAX_LENGTH: usize = 4096;
 
 /// Maximum number of values after each step: `..` several times would multiply them.

@@ -18,6 +18,7 @@ use super::proxy::identity_headers;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Tries before an API is unavailable, each at a random endpoint: one bad replica is no outage.
 const ATTEMPTS: usize = 5;
+/// Size of a discovery document. A larger one makes the `APIService` unavailable.
 const MAX_DOCUMENT_BYTES: usize = 32 << 20;
 
 pub async fn probe(registry: &Registry, remote: &Remote) -> Result<Offer, Unavailable> {

@@ -9,7 +9,8 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use http::{HeaderValue, Response};
 use resources::Status;
 
-/// Largest page that is rewritten, and so held in memory.
+/// Largest page that is rewritten, and so held in memory. A larger one passes unchanged, or gets 503 if its length was
+/// not declared.
 const MAX_PAGE_BYTES: usize = 16 << 20;
 
 const LINK_ATTRIBUTES: [&str; 8] =

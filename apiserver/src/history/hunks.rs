@@ -4,7 +4,7 @@ use std::ops::Range;
 
 /// Unchanged lines on each side of a changed one.
 const CONTEXT: usize = 2;
-/// Lines of a text that is compared.
+/// Lines of a text that is compared. Longer texts are shown whole, in place of hunks.
 const MAX_LINES: usize = 50_000;
 /// Comparisons of lines in all texts of an object, which suffice for some 900 changed ones. The search keeps at most a
 /// word for each.

@@ -11,7 +11,8 @@ use serde::de::DeserializeOwned;
 
 use super::{list, purge, undo, volumes};
 
-/// At the end of a rotation of keys, each server may compact the store once.
+/// At the end of a rotation of keys, each server may compact the store once. A request whose reading is interrupted by
+/// more compactions gets 503.
 const ATTEMPTS: usize = 5;
 
 /// A request reads the journal at one revision, which a rotation of keys, a purge or a full store may compact at any

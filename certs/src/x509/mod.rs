@@ -10,7 +10,16 @@
 //!
 //! Names keep the order, grouping and encoding of their values, and unknown extensions are kept as
 //! bytes, so nothing in a request is lost. x509-parser decodes, rcgen encodes, and aws-lc signs. What rcgen
-//! cannot express is written with yasna and put into its draft; `docs/dependencies.md` has the list.
+//! cannot express is written with yasna and put into its draft, which is then signed again:
+//!
+//! - names with repeated attributes, with several in one set, or with strings that rcgen cannot reproduce;
+//! - public keys that rcgen does not know, such as RSA-PSS;
+//! - extensions that replace generated ones;
+//! - path lengths above 255, and identifiers with numbers of over 64 bits.
+//!
+//! yasna also encodes OCSP messages and the extensions that rcgen lacks. Only CFSSL's files and users' authorities
+//! and requests need any of this: Coracle's own certificates are rcgen's unchanged output.
+//!
 //! Rejected: rcgen's readers, which keep one value per attribute and refuse unknown extensions.
 
 mod algorithm;

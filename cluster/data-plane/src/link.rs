@@ -24,7 +24,7 @@ use super::messages::{ORIGIN, POLICIES, USER_HEADER, User};
 
 /// Time between attempts to reach the node's process.
 pub const PAUSE: Duration = Duration::from_millis(200);
-/// Time for the node's process to tell a client's origin, which may include its start.
+/// Time for the node's process to tell a client's origin, which may include its start. After it the client gets 403.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The way from a data plane to the node's process.

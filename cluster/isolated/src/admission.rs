@@ -20,11 +20,12 @@ use serde_json::{Value, json};
 
 use super::plan::JoinCredentials;
 
-/// Time for a node to become ready, and the lifetime of its token.
+/// Time for a node to become ready, and the lifetime of its token. After it a first start fails, and a later one prints
+/// a note.
 pub const TIMEOUT: Duration = Duration::from_secs(150);
 /// The Service may have been deleted for good.
 const DNS_TIMEOUT: Duration = Duration::from_secs(20);
-/// The controller that publishes the CA may be switched off.
+/// The controller that publishes the CA may be switched off. After this time the worker is invited anyway.
 const AUTHORITY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The largest size of a file with a certificate, its chain and its key.
 const MAX_CERTIFICATE_BYTES: u64 = 64 << 10;

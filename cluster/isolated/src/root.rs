@@ -1,5 +1,8 @@
 //! The root of a node: a private one, or the machine's with a few places of the node's own.
 //!
+//! A private root has the machine's `/usr` read-only, so a `hostPath` cannot create a directory there; `/usr/local` and
+//! `/usr/libexec` are the node's own. A file that the machine replaces shows in the node only at its next start.
+//!
 //! Pods can write to a private one, so nothing in it is touched while the machine's files are within reach of a link: their
 //! mounts are copied first, and attached once the root has changed.
 

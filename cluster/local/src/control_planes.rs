@@ -22,6 +22,7 @@ use crate::nodes::Roster;
 
 const ENCRYPTION: &str = "encryption.yaml";
 /// In `pki/`: the last encryption keys with which this control plane's API server has read the whole store.
+/// A file of `--encryption-provider-config` gets no such copy, so that its keys stay off the store's disk.
 pub const LAST_GOOD_ENCRYPTION: &str = "encryption.yaml.last-good";
 const MOVED: &str = "moved.json";
 /// In `pki/` of a further control plane: each former content of its other shared files.

@@ -14,7 +14,7 @@ use crate::roster::{Roster, catch_up};
 use crate::state::State;
 use crate::{agent_tokens, join};
 
-/// Servers that can join at the same time, abandoned attempts included.
+/// Servers that can join at the same time, abandoned attempts included. A further one replaces an unfinished join.
 pub const MAX_LEARNERS: usize = 8;
 /// The store of a join that did not finish, kept until that happens again.
 const UNJOINED_STORE: &str = local::data_dir::Entry::UnjoinedStore.name();

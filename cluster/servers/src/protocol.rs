@@ -1,4 +1,13 @@
 //! Messages of the routes under `/coracle/v1`, and their client.
+//!
+//! | request | needs | effect |
+//! |---|---|---|
+//! | `GET authority/ID` | the token's public ID | `ca.crt` with an HMAC by the token, which is sent only after this |
+//! | `GET keys` | the server token | the authorities, the keys of accounts and of encryption, and revocations |
+//! | `POST certificate` | a signature by the Node's host key | a client certificate for that node |
+//! | `PUT token` | `system:masters`, and a signature by the server token | replaces the server's token files |
+//! | `GET`, `POST servers`, `DELETE servers/NAME` | `system:masters` | lists, adds or removes servers |
+//! | `POST key-changes` | `system:masters`, and a signature by the authority | a rollover's step, or a revocation |
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

@@ -8,7 +8,8 @@
 //!
 //! A setting is one field of a part's struct. Its flag, help, scope and schema follow from that [`declaration`], and
 //! its type (see [`kinds`]) tells whether a path is anchored, a file backed up or a secret withheld. Code that has a
-//! [`Record`] and no struct names a setting with [`key!`], which the compiler checks.
+//! [`Record`] and no struct names a setting with [`key!`], which the compiler checks. `docs/design/settings.md`
+//! has the reasons.
 
 // The portable modules also serve the others. The default build finds the code that is really dead.
 #![cfg_attr(not(feature = "node"), allow(dead_code))]

@@ -15,7 +15,7 @@ pub const MANAGED_BY: (&str, &str) = ("endpoints.kubernetes.io/managed-by", "end
 /// Marks Endpoints that omit some addresses.
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
 
-/// Upstream's limit; larger Services need EndpointSlices.
+/// Upstream's limit; larger Services need EndpointSlices. Further addresses are only there.
 const CAPACITY: usize = 1000;
 
 /// The Endpoints that `service` needs for `pods`, the Pods of its selector. Fields that the

@@ -7,7 +7,7 @@ use client::local_volume::{self, Step};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-/// Steps in one Node. With their managed fields they take about 40 KiB.
+/// Steps in one Node. With their managed fields they take about 40 KiB. Further claims and deletions wait.
 pub const MAX_STEPS: usize = 256;
 /// An order may stand for long, as one for a disk that is away. One namespace's must leave room for the others'.
 pub const MAX_STEPS_OF_NAMESPACE: usize = 64;

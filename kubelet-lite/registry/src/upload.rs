@@ -12,7 +12,8 @@ use crate::error::Error;
 use crate::names::{Digest, UploadId};
 use crate::storage::{Storage, names};
 
-/// Clients push five to ten layers at a time; the rest is room for pushes that were interrupted.
+/// Clients push five to ten layers at a time; the rest is room for pushes that were interrupted. Further uploads are
+/// refused.
 const MAX_UPLOADS: usize = 1024;
 /// Space that uploads leave to the cluster's store, which is read-only on a full disk.
 const KEPT_FREE_BYTES: u64 = 1 << 30;

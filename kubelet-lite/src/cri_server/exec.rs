@@ -27,7 +27,7 @@ use crate::streaming::command::{self, Verb};
 use crate::streaming::handshake::{self, Transport};
 use crate::streaming::session;
 
-/// Streamed commands at a time, with those whose client has not connected yet.
+/// Streamed commands at a time, with those whose client has not connected yet. Further ones get `ResourceExhausted`.
 pub(super) const MAX_SESSIONS: usize = 64;
 /// Time for a client to use its URL, as in containerd.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);

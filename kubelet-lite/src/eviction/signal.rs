@@ -1,4 +1,6 @@
 //! Eviction signals and their measurement.
+//!
+//! Unlike upstream, no page cache counts as used memory, so a database is not evicted for the files that it has read.
 
 use std::path::Path;
 use std::str::FromStr;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use base::order::CollectOrdered;
 
-/// Descriptors that are looked at in one process.
+/// Descriptors that are looked at in one process. Deleted files behind further ones do not count.
 const MAX_DESCRIPTORS: usize = 65_536;
 
 /// Bytes by device and inode.

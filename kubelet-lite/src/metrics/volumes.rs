@@ -26,6 +26,7 @@ use crate::volume::spec::Volume;
 
 /// Least time between two measurements of a claim: half of upstream's.
 const LIFETIME: Duration = Duration::from_secs(30);
+/// Wait of a scrape for new measurements, after which the last ones stand in.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 

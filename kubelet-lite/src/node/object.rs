@@ -12,7 +12,7 @@ use super::observed::Observed;
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::runtime::Image;
 
-/// Images that a node's status lists, as upstream.
+/// Images that a node's status lists, as upstream. The smallest are left out.
 const MAX_IMAGES: usize = 50;
 /// A Lease without renewal for this long makes the node NotReady.
 pub const LEASE_SECONDS: i64 = 40;

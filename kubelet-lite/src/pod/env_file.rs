@@ -11,6 +11,7 @@ use super::types::{Container, EnvVar, Pod};
 use crate::layout::Layout;
 use crate::runtime::host::untrusted;
 
+/// Size of the file of a `fileKeyRef`. With a larger one the container does not start.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The container with plain values in place of its references to files. Blocking.

@@ -28,7 +28,8 @@ use crate::volume::transfer::{self, Archive, Content, Directory, Owner, VOLUME};
 const PIECE_BYTES: usize = 256 << 10;
 /// A client that is silent for so long has gone, and would keep others from their turn.
 const STALL_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
-/// The longest time for which the rest of a refused upload is read.
+/// The longest time for which the rest of a refused upload is read. After it the sender gets a broken connection
+/// instead of the reason.
 const DRAIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
 /// Each holds a thread, and a descriptor for each level of directories.
 static SAVES: Semaphore = Semaphore::const_new(4);

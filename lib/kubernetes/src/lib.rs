@@ -1,7 +1,7 @@
 //! The Kubernetes release that Coracle implements: its version and its tables.
 //!
 //! The tables are derived from Kubernetes, Copyright The Kubernetes Authors, under the Apache
-//! License 2.0 (see `NOTICE`). `docs/design/next-kubernetes.md` tells how to move to another release.
+//! License 2.0 (see `NOTICE`). `lib/kubernetes/README.md` tells how to move to another release.
 //! The crate has no dependencies, so that build scripts and macros can use it.
 
 mod emulation;

@@ -15,6 +15,7 @@ use crate::Error;
 use crate::kubernetes::range_of;
 
 pub const ANNOTATION: &str = "coracle.io/pod-blocks";
+/// Address blocks that one node claims.
 const MAX_BLOCKS: usize = 32;
 /// Free blocks among which chance chooses, so that two nodes do not collide again.
 const CHOICES: usize = 8;

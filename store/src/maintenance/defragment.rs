@@ -29,7 +29,7 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(6);
 /// Time for the log to be purged. A leader first lets the entries on their way to others arrive.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time for a snapshot that is arriving to be installed.
+/// Time for a snapshot that is arriving to be installed. After it the defragmentation times out, and can be repeated.
 const INSTALLATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Looks for compacted values that are still held, and the pause between two.

@@ -10,7 +10,7 @@
 //! volume of changes, and an idle store writes none. The thread holds the state of the last
 //! checkpoint, which keeps the values that the database names in their places. On any error (of sled,
 //! a panic inside it, a log id that does not fit the WAL, a wrong digest) the directory is wiped and
-//! rebuilt. `docs/design/store.md` has the reason for each precaution around sled.
+//! rebuilt. `docs/design/store.md` tells why nothing may depend on sled.
 
 mod checkpoint;
 mod engine;

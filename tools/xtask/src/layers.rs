@@ -137,7 +137,7 @@ impl Metadata {
         faults
     }
 
-    /// Differences that would make `cargo test -p NAME` build dependencies anew (docs/adr/0048).
+    /// Differences that would make `cargo test -p NAME` build dependencies anew (`docs/design/code.md`).
     fn feature_faults(&self) -> Vec<String> {
         let (all, others): (Vec<_>, Vec<_>) =
             self.packages.iter().partition(|package| package.name == FEATURES);
@@ -170,7 +170,7 @@ impl Metadata {
             .filter(|package| package.name != "coracle" && !is_hidden(package))
             .filter(|package| package.targets.iter().any(|target| target.kind == ["bin"]))
             .map(|package| {
-                format!("{} has a binary: make it an example (docs/adr/0026)", package.name)
+                format!("{} has a binary: make it an example (docs/design/code.md)", package.name)
             })
             .collect()
     }

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::{Lister, Request};
 
-/// Buckets of a limit without `cacheSize`, as upstream.
+/// Buckets of a limit without `cacheSize`, as upstream. A further bucket evicts the fullest.
 const DEFAULT_BUCKETS: usize = 4096;
 const SOURCE_AND_OBJECT: [&str; 7] = [
     "source.component",

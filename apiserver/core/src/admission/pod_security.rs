@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::{Lister, Operation, Request};
 use crate::admission::annotate;
 
-/// Pods that are checked when a namespace gets another level, as upstream.
+/// Pods that are checked when a namespace gets another level, as upstream. A warning says that there are more.
 const MAX_EXISTING_PODS: usize = 3000;
 
 /// The path of each kind's pod template.

@@ -20,7 +20,7 @@ use super::{Change, Cursor, Entry, Interest, Reflector, ResourceCache};
 /// Replays that run at once. Each is a watch of the store, with its queue.
 pub(super) const MAX_REPLAYS: usize = 64;
 
-/// Time for which a replay waits for its turn, and for each answer of the store.
+/// Time for which a replay waits for its turn, and for each answer of the store. After it the watcher gets 410.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time after which a replay whose client does not read gives up its turn.

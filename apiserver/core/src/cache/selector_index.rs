@@ -13,7 +13,8 @@ use imbl::OrdSet;
 
 use super::{Attribute, Entry, Objects};
 
-/// Indexes of one resource. Each takes about 100 bytes for an object that has its attribute.
+/// Indexes of one resource. Each takes about 100 bytes for an object that has its attribute. Lists by further
+/// attributes read the labels of every object.
 pub(super) const MAX_INDEXES: usize = 32;
 
 /// Rounds of aging that an unused index survives: ten minutes.

@@ -50,7 +50,7 @@ fn parse(state: Arc<State>, http: Request<Body>) -> Box<Received> {
     let watches = matches!(&path, Path::Resource(path) if path.is_watched(&query));
     let verb = verb(http.method(), &path, watches);
     // Of level `info`, because a warning shows only enabled spans. The fields are borrowed; the query is left
-    // out, since it may hold secrets.
+    // out, since it may hold secrets. `--log-level info,apiserver::request=off` saves the work of this span.
     let span = tracing::info_span!(
         target: "apiserver::request",
         "request", verb, path = http.uri().path(), user = Empty

@@ -15,7 +15,8 @@ use super::{difference, pack};
 /// these bytes.
 const MEAN_LINKS: usize = 64;
 const MEAN_BYTES: usize = 512 << 10;
-/// Readers follow a chain for this many times the mean, which one in 10^13 exceeds.
+/// Readers follow a chain for this many times the mean, which one in 10^13 exceeds. The former state of a longer chain
+/// counts as unknown.
 const MAX_MEANS: usize = 32;
 /// Larger values are compared off the threads that serve requests.
 const INLINE_BYTES: usize = 32 << 10;

@@ -12,7 +12,7 @@ use resources::Status;
 use super::{Kind, Registry};
 use crate::cache::Entry;
 
-/// Maximum time that a request waits for the objects of a definition.
+/// Maximum time that a request waits for the objects of a definition. After it the request gets 429 with `Retry-After`.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Progress of the task that serves the definitions.

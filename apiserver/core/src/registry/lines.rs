@@ -18,7 +18,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 /// Longest time for which one attempt holds up the others. It is well below the shortest timeout of a webhook, 1 s.
 const MAX_ATTEMPT: Duration = Duration::from_millis(250);
 
-/// Longest wait in a line that moves, but more slowly than writers arrive.
+/// Longest wait in a line that moves, but more slowly than writers arrive. After it the write goes ahead, and starts
+/// again if the object changes meanwhile.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// Among several servers, a line that has been busy for `MAX_BUSY` pauses for `PAUSE`. Otherwise the server nearest to

@@ -26,7 +26,8 @@ use crate::websocket;
 const MAX_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// A watch waits for a version that is at most this far ahead of the store. A restore raises the revision by twice as
-/// much or more, and its undo takes that back: a watcher from the time between would wait for good.
+/// much or more, and its undo takes that back: a watcher from the time between would wait for good. It gets 410
+/// instead, and lists again.
 const MAX_REVISIONS_AHEAD: i64 = 500_000_000;
 
 const PROTOBUF_STREAM: HeaderValue =

@@ -25,6 +25,7 @@ const MIN_INTERVAL: Duration = Duration::from_secs(5);
 /// Age at which the keys are fetched again, so that withdrawn ones end.
 const MAX_AGE: Duration = Duration::from_secs(3600);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+/// Size of an issuer's document. With a larger one, no keys are loaded.
 const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 
 pub struct KeySet {

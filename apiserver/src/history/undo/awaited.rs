@@ -24,7 +24,7 @@ use crate::history::readiness::{WORKLOADS, Workload, condition, is_active, is_re
 use crate::history::rights::{Rights, path_of};
 use crate::history::states::States;
 
-/// Deleted pods of one namespace that are read.
+/// Deleted pods of one namespace that are read. With more, the plan names the workloads that it does not wait for.
 const MAX_DELETED_PODS: usize = 5000;
 
 struct Candidate {

@@ -20,7 +20,8 @@ use super::storage::{CLAIMS, VOLUMES, goes_with_claim};
 use crate::history::api::{Object, PARKED, UNUSED};
 
 const POLICY: &str = "persistentVolumeReclaimPolicy";
-/// Time for the binder to bind the next returning volume.
+/// Time for the binder to bind the next returning volume. After it there is a warning, and the volume keeps the policy
+/// `Retain`.
 const BIND_TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(20);
 

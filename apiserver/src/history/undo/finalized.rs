@@ -23,7 +23,7 @@ use crate::history::causes::{Causes, check_size};
 use crate::history::rights::Rights;
 use crate::history::states::{States, uid};
 
-/// An application of applications has finalizers on each level.
+/// An application of applications has finalizers on each level. Objects on deeper levels stay deleted.
 const MAX_DEPTH: usize = 4;
 
 /// The time in which an object has waited for another party's finalizer.

@@ -124,7 +124,9 @@ pub(super) fn revive(object: &Object, is_custom: bool, former: &mut Value) -> Ve
             remove(former, "metadata.annotations", &["pv.kubernetes.io/bind-completed"]);
         }
         ("", "services") => keeps_status = !items(former, "status.loadBalancer.ingress").is_empty(),
-        ("", "serviceaccounts") => notes.push("its tokens are valid again".to_owned()),
+        ("", "serviceaccounts") => {
+            notes.push("any token that was issued for it is valid again".to_owned())
+        }
         ("", "secrets") if text(former, "type").ends_with("token") => {
             notes.push("its token is valid again".to_owned());
         }

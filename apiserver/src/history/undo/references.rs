@@ -10,7 +10,7 @@ use crate::history::api::Object;
 
 /// Replicas of one StatefulSet whose claims are looked for.
 const MAX_REPLICAS: i64 = 10_000;
-/// Claims of one StatefulSet that are looked for.
+/// Claims of one StatefulSet that are looked for. Further ones stay deleted.
 const MAX_CLAIMS: usize = 10_000;
 
 /// The resource and the kind of an object of the core group.

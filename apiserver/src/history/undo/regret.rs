@@ -4,7 +4,8 @@ use apiserver_core::journal::{Action, Record};
 
 /// Updates of the same labels or annotations from which on a program's updates count as chatter.
 const CHATTER_REPEATS: usize = 3;
-/// Changes of an object that the choice looks at, not counting further repeats of chatter.
+/// Changes of an object that the choice looks at, not counting further repeats of chatter. An older change has to be
+/// named by its number.
 const MAX_CHANGES: usize = 256;
 /// Time after the creation of a deleted object's successor within which a label counts as part of setting it up.
 const SETUP_MICROS: i64 = 3600 * 1_000_000;

@@ -7,7 +7,8 @@ use crate::x509::extensions::write_extension;
 use crate::x509::identifier::{ObjectIdentifier, oid};
 use crate::x509::names::context;
 
-/// Maximum number of certificates in a request. Clients ask for one, or for a chain.
+/// Maximum number of certificates in a request. Clients ask for one, or for a chain. A request with more gets
+/// `malformedRequest`.
 const MAX_CERTIFICATES: usize = 32;
 
 /// Maximum size of a nonce in bytes (RFC 9654).

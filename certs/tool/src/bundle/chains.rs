@@ -7,7 +7,8 @@ use super::report::Bundle;
 
 /// Maximum number of authorities in a chain. RFC 5280 has no limit; real chains are shorter.
 const MAX_DEPTH: usize = 10;
-/// Maximum number of verified signatures: cross-signed certificates have exponentially many paths.
+/// Maximum number of verified signatures: cross-signed certificates have exponentially many paths. At any of these
+/// limits, the best chain so far is taken.
 const MAX_STEPS: usize = 4096;
 /// Maximum number of chains to compare, for the same reason.
 const MAX_CHAINS: usize = 64;

@@ -99,7 +99,8 @@ fn find_store(chosen: &Path) -> anyhow::Result<PathBuf> {
 
 fn print_findings(salvage: &Salvage, max_keys: usize) {
     println!("Damage: {}", salvage.damage.without_advice());
-    println!("Kept:   all up to revision {}, with {} keys", salvage.revision, salvage.keys());
+    let keys = if salvage.keys() == 1 { "key" } else { "keys" };
+    println!("Kept:   all up to revision {}, with {} {keys}", salvage.revision, salvage.keys());
     match &salvage.loss {
         Some(loss) => println!("Lost:   {}", describe(loss, max_keys).join("\n")),
         None if salvage.has_peers => {

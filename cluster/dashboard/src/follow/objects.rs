@@ -15,6 +15,7 @@ use crate::shared::Shared;
 
 const METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 const PAGE: usize = 1000;
+/// Pages of one list. A kind with more objects is shown as not checked.
 const MAX_PAGES: usize = 300;
 const RETRY: Duration = Duration::from_millis(500);
 /// Time after which a kind may have been defined or permitted. A user without the verb `watch` gets lists this often.

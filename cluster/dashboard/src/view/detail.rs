@@ -13,6 +13,7 @@ use super::picture::template;
 use super::summary::{Pod, statuses};
 use super::{Picture, Series};
 
+/// Pods in the detail of a workload. Broken ones come first.
 const MAX_PODS: usize = 500;
 const MAX_EVENTS: usize = 100;
 const MAX_PROBLEMS: usize = 3;

@@ -1,4 +1,4 @@
-//! The rule for a command that names no cluster.
+//! The rule for a command that names no cluster (`docs/design/settings.md`).
 
 use std::fmt;
 

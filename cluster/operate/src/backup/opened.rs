@@ -2,6 +2,9 @@
 //!
 //! The store keeps all keys and their revisions. Only what would admit the real cluster's hosts, or keep the copy
 //! from working, is changed, and each such change is reported.
+//!
+//! The APIServices of aggregated APIs are left out, since their servers do not run, and so are objects whose key is in
+//! a KMS.
 
 use std::path::Path;
 

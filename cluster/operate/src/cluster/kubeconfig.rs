@@ -18,6 +18,7 @@ use super::former_context;
 use super::named::Cluster;
 use super::saved::{Merge, Saved};
 
+/// Wait for another command that is changing the same kubeconfig.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Tilt takes a cluster for production unless its entry's name begins like one of kind's or a few others'. So the
 /// context of a cluster with a registry, to which Tilt then pushes, leads to a second entry with this prefix.

@@ -25,6 +25,7 @@ use super::redaction::{Redactor, without_request_path};
 use super::report::{self, Audience, Report};
 use super::{logs, objects, status};
 
+/// Objects of one kind. The bundle's `errors.txt` names the kinds that were cut.
 const MAX_OBJECTS: usize = 5000;
 const MAX_LOG_LINES: usize = 20_000;
 /// The directory in the archive.

@@ -17,6 +17,7 @@ use local::files;
 use local::output::size;
 use serde::Serialize;
 
+/// Time for measuring the data directory. After it the size is shown as "at least".
 pub const TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default, Serialize)]

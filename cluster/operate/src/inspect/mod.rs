@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Each source may be missing, and each request has a time limit: they are needed most when a cluster is broken
-//! (docs/adr/0072-a-process-tells-its-state-on-a-socket.md).
+//! (`docs/design/process.md`).
 
 mod bin;
 pub mod bundle;

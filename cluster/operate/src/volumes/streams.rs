@@ -24,6 +24,7 @@ use super::Provisioned;
 
 /// Longer than the API server tries to reach a node.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+/// Silence during the transfer of a volume, after which its backup or restore fails.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// A node writes each file of a volume to its disk before it answers.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(3600);

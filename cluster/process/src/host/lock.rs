@@ -13,7 +13,8 @@ const OF_ROOT: &str = "/run/coracle/host.lock";
 /// Shared by exactly the processes that share routes: also by rootless clusters, those of earlier releases and
 /// those with a `/run` of their own.
 const NAMESPACE: &str = "/proc/self/ns/net";
-/// Any user can lock the namespace. A cluster holds it for some milliseconds.
+/// Any user can lock the namespace. A cluster holds it for some milliseconds. After this time the start goes on with a
+/// warning.
 const NAMESPACE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Released when it is dropped.

@@ -1,4 +1,8 @@
 //! Keeps a copy beside its original out of that one's store, runtime and files.
+//!
+//! On the machine's network a copy also uses the proxy mode `nftables` whatever its flags say, opens no health check
+//! node ports, and serves only the external addresses of a pool that it was given. Its pods cannot connect to those of
+//! other clusters there. Hosts can join only a copy that runs no containers and has started without other Nodes.
 
 use std::path::{Path, PathBuf};
 

@@ -3,7 +3,7 @@
 //! It is no member of the store and acknowledges no write. Two voters commit only together, so each has
 //! every acknowledged write, and either may go on alone as long as the other does not. The witness grants
 //! that once for each pair of member ids. The other server comes back under a new id, as a learner.
-//! The argument in full: `docs/adr/0034-the-witness-breaks-ties.md`.
+//! The argument in full: `docs/design/servers.md`.
 
 mod ledger;
 mod serve;

@@ -18,8 +18,8 @@ pub const EXPOSURE: &str = "other machines reach";
 pub struct IsolationOptions {
     /// Give each node its own network, host name and files, as kind does
     ///
-    /// Only the API, the Ingress, --publish and --mount lead out, and --bind-address defaults to 127.0.0.1. The
-    /// cluster's first start decides this for good.
+    /// Only the API, the Ingress, --publish and --mount lead out, and --bind-address defaults to 127.0.0.1. It
+    /// cannot be changed after the cluster's first start.
     #[arg(long)]
     #[setting(common(Up))]
     pub isolated: bool,

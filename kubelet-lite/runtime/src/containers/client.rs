@@ -17,8 +17,8 @@ use super::descriptors::{self, Ends};
 use super::directory::SHIM_SOCKET;
 use super::protocol::{Decoder, ExitEvent, FRAME_LIMIT, Failure, Frame, Reply, Request};
 
-/// Timeout of a request. A shim answers in milliseconds, unless a start waits for a slow disk or the
-/// pod's end for its processes.
+/// Timeout of a request. A shim answers in milliseconds, unless a start waits for a slow disk or the pod's end for its
+/// processes. A pod whose shim misses it at the node's start is killed and started anew.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The most that one stall of this process counts towards [`TIMEOUT`].
 const TIMEOUT_STEP: Duration = Duration::from_secs(1);

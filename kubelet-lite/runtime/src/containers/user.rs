@@ -5,7 +5,7 @@ use std::path::Path;
 use base::order::Order;
 use runtime_contract::host::untrusted;
 
-/// Largest `/etc/passwd` or `/etc/group` that is read, in bytes.
+/// Largest `/etc/passwd` or `/etc/group` that is read, in bytes. A larger one counts as empty, with a warning.
 const FILE_LIMIT: u64 = 4 << 20;
 /// Largest id, as in runc and Kubernetes. To the kernel, 4294967295 means "no change".
 const MAX_ID: u32 = 2_147_483_647;

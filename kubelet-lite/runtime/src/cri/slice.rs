@@ -1,4 +1,7 @@
 //! A pod's cgroup as a transient slice of systemd, which would overwrite limits that it has not set itself.
+//!
+//! Without systemd's private socket, a node logs a warning for each pod and limits only its containers. With
+//! `--pod-max-pids` it then starts no pod.
 
 use std::io;
 use std::path::Path;

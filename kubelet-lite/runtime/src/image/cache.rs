@@ -25,6 +25,8 @@ use super::digest;
 use super::error::Error;
 use super::limits::read_document;
 
+/// Limits of the cache, beyond which the least recently used blobs go. The images of deleted clusters get as much room
+/// again.
 const MAX_BYTES: u64 = 20 << 30;
 const MAX_ENTRIES: usize = 10_000;
 /// The cache takes at most one part in so many of the space that would be free without it.

@@ -15,7 +15,8 @@ use super::store::Store;
 
 /// Pause between two looks at the work of somebody else.
 const LOCK_POLL: Duration = Duration::from_millis(20);
-/// An isolated node's wait for a file that does not grow, and for a layer that another unpacks.
+/// An isolated node's wait for a file that does not grow, and for a layer that another unpacks. After it the node does
+/// that work itself.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 const UNPACK_TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::runtime::{PullAuth, Reference};
 
 const DOCKER_HUB: &str = "index.docker.io";
-/// Users that one keyring offers for an image. Each may cost a pull.
+/// Users that one keyring offers for an image. Each may cost a pull. The most specific ones are kept.
 const MAX_USERS: usize = 32;
 
 /// One user of a registry.

@@ -10,7 +10,7 @@ use super::Query;
 use crate::server::Router;
 use crate::wire::{Message, Rcode, Type, flag};
 
-/// Aliases that are followed for one query.
+/// Aliases that are followed for one query. The next one is in the answer, but is not followed.
 const MAX_DEPTH: u8 = 8;
 
 pub type Outcome = Result<Message, Failure>;

@@ -2,6 +2,9 @@
 //!
 //! A server in the relay's namespace that is bound to 0.0.0.0 replies from the address of its route to the client.
 //! Connection tracking would take that for a new flow, and the reply would leave the host past the relay.
+//!
+//! The correction does not work in a user namespace of a recent kernel. It also catches the replies to a client that
+//! asks the server directly, from the port that the relay chose for it.
 
 use super::return_path::RELAYED;
 use crate::Protocol;

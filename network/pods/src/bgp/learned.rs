@@ -13,6 +13,7 @@ use super::topology::{Neighbour, Relation};
 use super::transport::Local;
 use super::update::{Family, Path, Update};
 
+/// Routes from one peer. More end its session.
 pub const MAX_ROUTES: usize = 131_072;
 
 #[derive(Default)]

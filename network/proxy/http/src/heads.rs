@@ -11,7 +11,8 @@ pub const MAX_HEAD_BYTES: u32 = 64 << 10;
 pub(crate) const MAX_RESPONSE_HEADERS: usize = 1000;
 /// The part of each head that does not count in the sum, so that an ordinary request is never refused.
 const FREE_BYTES: usize = 8 << 10;
-/// The sum of the rest. A single HTTP/2 connection can fill this, with bodies that never end.
+/// The sum of the rest. A single HTTP/2 connection can fill this, with bodies that never end. Requests with larger
+/// heads then get 503.
 const MAX_TOTAL_BYTES: usize = 16 << 20;
 /// The cost of a header beside its name and value, as HTTP/2 counts it.
 const HEADER_OVERHEAD: usize = 32;

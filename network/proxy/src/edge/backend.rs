@@ -24,7 +24,7 @@ use crate::objects::{addresses, port_number};
 use crate::sources::Sources;
 use crate::views;
 
-/// ExternalName Services that lead to one another.
+/// ExternalName Services that lead to one another. A longer chain causes the event `InvalidBackend`.
 const MAX_ALIASES: usize = 8;
 /// Endpoints that one request tries.
 const MAX_ATTEMPTS: usize = 16;

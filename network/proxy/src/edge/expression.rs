@@ -16,7 +16,8 @@ const MAX_DEPTH: u32 = 50;
 const MAX_GROUPS: usize = 32;
 /// `$0` to `$9`.
 const USED_GROUPS: usize = 10;
-/// States times bytes, over all expressions that one request is matched against.
+/// States times bytes, over all expressions that one request is matched against. Beyond it a path gets 414, and a
+/// canary's header does not match.
 const MAX_STEPS: usize = 1 << 24;
 /// The part of an expression's memory that the engine does not report, and the price of one that is invalid.
 const OVERHEAD_BYTES: usize = 512;

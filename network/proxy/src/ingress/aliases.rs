@@ -16,6 +16,7 @@ use crate::edge::backend::Backend;
 use crate::edge::budget::Expressions;
 use crate::edge::named::is_plain;
 
+/// Names in one `server-alias`. More cause the event `InvalidAnnotation`.
 const MAX_ALIASES: usize = 256;
 
 pub fn insert(

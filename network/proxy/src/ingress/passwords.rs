@@ -14,12 +14,13 @@ use md5::Md5;
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 
-/// Those that `htpasswd -C` accepts.
+/// Those that `htpasswd -C` accepts. Another cost gets 403 and an event.
 const BCRYPT_COSTS: RangeInclusive<u32> = 4..=17;
 /// Of the header. `htpasswd` takes names and passwords of 255 bytes.
 const MAX_CREDENTIALS: usize = 1024;
 /// Hashes that are computed at once, so that guessing clients leave processors for the cluster.
 const MAX_CHECKS: usize = 2;
+/// Valid passwords that are not hashed again. A full cache is emptied.
 const MAX_REMEMBERED: usize = 4096;
 
 /// Hashes by name.

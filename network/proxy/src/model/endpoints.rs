@@ -8,7 +8,8 @@ use super::{Policy, protocol};
 use crate::objects::port_number;
 use crate::views::{self, EndpointSlice, Hint, Port};
 
-/// Pairs of a port and an endpoint that are read for one Service. A single slice can have 20 million.
+/// Pairs of a port and an endpoint that are read for one Service. A single slice can have 20 million. Further ones get
+/// no traffic, and the Service gets the event `TooLarge`.
 pub const MAX_PAIRS: usize = 1 << 18;
 
 /// This node's place in the topology.

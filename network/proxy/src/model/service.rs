@@ -17,8 +17,9 @@ use crate::objects::{addresses, port_number};
 use crate::views::{Port, Service, ServiceSpec};
 
 const DEFAULT_AFFINITY_SECONDS: u32 = 10_800;
-/// Bound on what one Service becomes in one family. Each port has a frontend for each of the Service's addresses,
-/// which costs [`FRONTEND_COST`] and one for each endpoint and source range.
+/// Bound on what one Service becomes in one family. Each port has a frontend for each of the Service's addresses, which
+/// costs [`FRONTEND_COST`] and one for each endpoint and source range. Later ports are not served, and the Service gets
+/// the event `TooLarge`.
 const MAX_COST: usize = 500_000;
 const FRONTEND_COST: usize = 8;
 

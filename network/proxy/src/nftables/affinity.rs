@@ -11,7 +11,7 @@ use crate::model::{Change, Counted, Frontend, Route, digest};
 
 /// Start of the names of these chains and sets.
 const PREFIX: &str = "affinity-";
-/// Clients that one endpoint remembers.
+/// Clients that one endpoint remembers. Further ones have no affinity.
 const MAX_CLIENTS: u32 = 65_535;
 const CLIENT: [Field; 1] = [Field::Address(Side::From)];
 

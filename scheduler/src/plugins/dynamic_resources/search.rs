@@ -15,7 +15,8 @@ const MAX_PER_CLAIM: usize = 32;
 /// Devices of one pod, which is the depth of the recursion.
 const MAX_PER_POD: usize = 256;
 
-/// Devices tried on one node. The search is exponential, and the scheduler stands still meanwhile.
+/// Devices tried on one node. The search is exponential, and the scheduler stands still meanwhile. A pod that needs
+/// more does not fit the node.
 const MAX_STEPS: usize = 50_000;
 
 /// The reason why a pod's claims cannot be allocated on a node.

@@ -1,4 +1,8 @@
 //! Metrics of the member: Raft, keys, disk, health checks.
+//!
+//! Some values differ from etcd's. Followers do not talk to each other, so a follower's only active peer is its leader,
+//! and only the leader measures round trips. Failed heartbeats include those to a member that is down. A member
+//! defragments itself, so etcd's alert on fragmentation fires only while that is held up.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -22,7 +22,8 @@ use crate::work;
 const PATIENCE: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Readers that may wait at once. Each takes a thread from the runtime, which has 512.
+/// Readers that may wait at once. Each takes a thread from the runtime, which has 512. Further ones fail at once, and
+/// the repair goes on.
 const MAX_WAITERS: usize = 64;
 
 /// The member's own copies of values.

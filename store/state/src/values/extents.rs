@@ -11,7 +11,7 @@ use std::ops::Range;
 /// The least unit in which file systems give space back.
 pub(super) const BLOCK: u64 = 4096;
 
-/// Greatest length of the file.
+/// Greatest length of the file. Further values stay in memory, as on a full disk.
 const MAX_LENGTH: u64 = 256 << 30;
 
 /// Smaller gaps are not reused: a batch would take a write for every few values.

@@ -12,7 +12,8 @@ use rustix::io::pread;
 
 pub(super) const BLOCK_BYTES: usize = 64 << 10;
 
-/// The most that the file holds: as much as a store with the default quota.
+/// The most that the file holds: as much as a store with the default quota. Further objects are converted for each
+/// read, and a webhook's results stay in memory.
 const MAX_BYTES: u64 = 2 << 30;
 
 /// The file takes at most this part of the disk's free space.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::clock::time_text;
 
-/// Evictions that the disruption controller has not confirmed yet, as upstream.
+/// Evictions that the disruption controller has not confirmed yet, as upstream. Further ones get 403.
 const MAX_DISRUPTED_PODS: usize = 2000;
 /// Time for the disruption controller to catch up with a changed budget.
 const RETRY_SECONDS: u32 = 10;

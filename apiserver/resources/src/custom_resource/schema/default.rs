@@ -7,8 +7,9 @@ use serde_json::Value;
 
 use super::types::Schema;
 
-/// On reading, defaults may add these bytes and `READ_GROWTH` times the object's own. The cache holds
-/// the result for every object of the resource, and no quota of the store counts it.
+/// On reading, defaults may add these bytes and `READ_GROWTH` times the object's own. The cache holds the result for
+/// every object of the resource, and no quota of the store counts it. An object whose defaults take more is read
+/// without them.
 const READ_BYTES: usize = 64 << 10;
 const READ_GROWTH: usize = 4;
 

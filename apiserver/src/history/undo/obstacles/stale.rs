@@ -21,7 +21,7 @@ use crate::history::states::{States, recorded_part, uid};
 use crate::history::undo::plan::{Planned, Work};
 use crate::history::undo::revert::revert;
 
-/// The latest states of one object that are read. The oldest of them stands for all before it.
+/// The latest states of one object that are read. Earlier states are assumed to equal the oldest of them.
 const MAX_STATES: usize = 256;
 
 pub(super) struct StalePod {

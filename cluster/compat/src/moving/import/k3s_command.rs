@@ -14,7 +14,8 @@ use super::distribution::Root;
 
 type Variables = BTreeMap<String, String>;
 
-/// The words that lead to k3s are bounded, since a variable may expand to a shell that expands it again.
+/// The words that lead to k3s are bounded, since a variable may expand to a shell that expands it again. A service with
+/// more is not imported.
 const MAX_WRAPPERS: usize = 64;
 const USUAL_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const NEEDS_SHELL: &str = "only a shell can work out its command line";

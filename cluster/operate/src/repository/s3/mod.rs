@@ -1,4 +1,6 @@
-//! Four calls of the S3 API. The only host contacted is the endpoint that the user names.
+//! Four calls of the S3 API, to the endpoint that the user names.
+//!
+//! A redirect from an `https` endpoint may lead to any host with TLS, and one from `http` only to the same host.
 
 mod bucket;
 mod credentials;

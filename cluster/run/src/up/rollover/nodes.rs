@@ -18,7 +18,8 @@ use serde_json::Value;
 
 use crate::up::node_trust::signer;
 
-/// Longer than a node that has just died stays Ready.
+/// Longer than a node that has just died stays Ready. After it a step is refused, or a warning names the nodes that
+/// lag.
 pub const FOLLOW_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_NAMED: usize = 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

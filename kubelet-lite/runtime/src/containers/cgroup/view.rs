@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::{create_directories, entries, is_unified, join, root};
 
 /// Replaces the mount of the type `cgroup` in an OCI configuration by one bind mount for each hierarchy.
+/// For that type, libcontainer would look the process up in the host's `/proc` by its ID in the container.
 /// These must not go to the stage: libcontainer creates the group of `cpuset` later. Blocking.
 pub(crate) fn bind_hierarchies(config: &mut Value, group: &str) -> io::Result<()> {
     let Some(mounts) = config["mounts"].as_array_mut().filter(|_| !is_unified()) else {

@@ -107,7 +107,8 @@ const NAMESPACE_FLAGS: u64 = 0x7e02_0000;
 /// value reads the current one.
 const PERSONALITIES: [u64; 5] = [0, 0x8, 0x2_0000, 0x2_0008, 0xffff_ffff];
 /// Address families that `socket` may not have: both reach parts of the kernel beyond the network
-/// namespace.
+/// namespace. No filter can read the family in the 32-bit `socketcall`, so, unlike in containerd's profile,
+/// that call opens no socket at all.
 const AF_ALG: u64 = 38;
 const AF_VSOCK: u64 = 40;
 

@@ -2,6 +2,8 @@
 //!
 //! A command never holds the files, so they stay within their limit. Processes that it leaves in the
 //! background may write on; that output is read and dropped.
+//!
+//! Rejected: pipes to the node. A pod would hold the node's descriptors, and a restart would end a hook's processes.
 
 use std::fs::File;
 use std::io::{self, Read, Write};

@@ -2,6 +2,7 @@
 //!
 //! Its forks send back the first line of an error only, such as "failed to prepare rootfs". The path and
 //! the errno are in the events that they log, so these go to a pipe that the forks inherit.
+//! That log is no stable interface, so a test checks real failures.
 
 use std::fmt::Debug;
 use std::fs::File;

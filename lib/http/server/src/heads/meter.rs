@@ -19,6 +19,8 @@ const ORDINARY_COST: usize = BUFFERED_COST * (8 << 10);
 /// An HTTP/1 connection keeps the buffer of its largest head, so it ends after a request with more than this.
 const MAX_KEPT_BYTES: usize = 64 << 10;
 
+/// Memory for the unfinished heads of all listeners of a process: one pool for ordinary heads, and one for larger ones.
+/// A full pool closes the connection with the oldest head.
 static ORDINARY: Pool = Pool::new(1024 * ORDINARY_COST);
 static LARGE: Pool = Pool::new(32 << 20);
 

@@ -17,7 +17,7 @@ use super::ledger::STREAM_WINDOW;
 use crate::heads::head_bytes;
 use crate::refusal::{NO_MEMORY, Refusal};
 
-/// Wait for memory. Others give way within it.
+/// Wait for memory. Others give way within it. After it the request gets 503.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// A response is not read further while the HTTP server has this much of it unwritten.
 const MAX_UNSENT_BYTES: usize = 12 << 10;

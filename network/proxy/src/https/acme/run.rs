@@ -23,6 +23,7 @@ use crate::edge::writes::Write;
 use crate::https::record::{Record, secret_name};
 use crate::https::secrets;
 
+/// Orders at a time. Namespaces take turns.
 const CONCURRENT_ORDERS: usize = 4;
 const ORDER_TIMEOUT: Duration = Duration::from_secs(240);
 /// Precedes each pass, so that a Secret which is applied together with its Ingress is seen with it.
