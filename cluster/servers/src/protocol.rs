@@ -8,6 +8,8 @@
 //! | `PUT token` | `system:masters`, and a signature by the server token | replaces the server's token files |
 //! | `GET`, `POST servers`, `DELETE servers/NAME` | `system:masters` | lists, adds or removes servers |
 //! | `POST key-changes` | `system:masters`, and a signature by the authority | a rollover's step, or a revocation |
+//! | `GET agents-without` | a node's client certificate | the parts of the network that agents leave out |
+//! | `GET tunnel` | a node's client certificate | opens an agent's tunnel |
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

@@ -59,7 +59,7 @@ pub fn markdown() -> String {
 }
 
 fn is_upstream(path: &str) -> bool {
-    UPSTREAM_COMMANDS.split(' ').any(|name| path.split(' ').next() == Some(name))
+    UPSTREAM_COMMANDS.split(' ').any(|name| path.split_whitespace().next() == Some(name))
 }
 
 fn summary(at: &Position<'_>) -> String {

@@ -1,6 +1,7 @@
 //! Four calls of the S3 API, to the endpoint that the user names.
 //!
-//! A redirect from an `https` endpoint may lead to any host with TLS, and one from `http` only to the same host.
+//! A redirect from an `https` endpoint may lead to any host with TLS, or to loopback without it. One from `http` may
+//! lead only to the same host.
 
 mod bucket;
 mod credentials;
