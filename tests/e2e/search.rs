@@ -80,13 +80,47 @@ until make a $tls; do :; done; touch "$RUN.done""#;
 }
 
 #[test]
-fn a_failure_that_no_replay_repeats_is_a_warning() {
+fn a_test_that_polls_rarely_gets_patience() {
+    let never = r#"make a on || touch "$RUN.failed""#;
+    let (found, _) = search(&["--seeds=20", "--patience=1ms"], never, POLLING_SUITE);
+
+    let late = r#"make a on || { touch "$RUN.failed"; sleep 10; until make a on; do :; done; }
+touch "$RUN.done""#;
+    let suite = r#"until [ -e "$RUN.failed" ] || [ -e "$RUN.done" ]; do sleep 0.02; done
+get $MAPS/a || { sleep 4; get $MAPS/a; }"#;
+    let (excused, _) = search(&[&seed_of(&found)], late, suite);
+    assert_eq!((excused.code, excused.stdout.as_str()), (Some(0), ""), "{excused:?}");
+}
+
+#[test]
+fn a_failure_that_no_replay_repeats_is_a_warning_only_after_a_timeout() {
     let controller = r#"until make a on; do :; done; touch "$RUN.done""#;
     // The third run is the first with faults.
-    let suite = "await done; echo >>runs; [ $(wc -l <runs) != 3 ]";
-    let (warned, _) = search(&["--seed=1", "--patience=1ms"], controller, suite);
+    let failing_once = |failure: &str| {
+        let suite = format!("await done; echo >>runs; [ $(wc -l <runs) != 3 ] || {{ {failure}; }}");
+        search(&["--seed=1", "--patience=1ms"], controller, &suite).0
+    };
+    let warned = failing_once("get $MAPS/b; sleep 1; get $MAPS/b");
     assert_eq!(warned.code, Some(0), "{warned:?}");
     assert!(warned.stdout.contains("no replay does"), "{warned:?}");
+
+    let failed = failing_once("exit 3");
+    assert_eq!(failed.code, Some(3), "{failed:?}");
+    assert!(failed.stdout.contains("depends on timing"), "{failed:?}");
+}
+
+#[test]
+fn of_runs_side_by_side_only_one_writes_the_clusters_log() {
+    let controller = r#"until make a on; do :; done; touch "$RUN.done""#;
+    let others = tempfile::NamedTempFile::new().expect("a file");
+    let suite = format!(
+        "ls -l /proc/$PPID/fd | grep -q cluster.log || echo >>{}; await done",
+        others.path().display()
+    );
+    let flags = ["--seeds=2", "--jobs=2", "--cluster-log=cluster.log"];
+    let (passed, _) = search(&flags, controller, &suite);
+    // One of the two copies without faults, and one of the two seeds.
+    assert_eq!(std::fs::read_to_string(others).expect("read"), "\n\n", "{passed:?}");
 }
 
 #[test]

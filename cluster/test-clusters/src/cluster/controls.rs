@@ -186,7 +186,7 @@ impl Running {
             fired: faults.fired(),
             idle: faults.idle(),
             sites: faults.sites(),
-            has_needed_patience: faults.polls.has_held(),
+            has_held: faults.polls.has_held(),
             has_held_in_vain: faults.polls.has_held_in_vain(),
             report,
             ..Outcome::default()

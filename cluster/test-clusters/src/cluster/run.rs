@@ -56,8 +56,11 @@ pub struct RunArguments {
 /// Starts the logging itself, because standard error is the command's.
 pub fn run(arguments: &RunArguments, open: OpenBackup) -> anyhow::Result<ExitCode> {
     let record = arguments.cluster.given.clone().resolve()?.record;
-    let log = ClusterLog::start(arguments.cluster_log.as_deref(), &record.values.part()?)?;
-    arguments.run(&record, open).map(ExitCode::from).inspect_err(|error| {
+    let trial = Trial::of_process()?;
+    let skips_log = trial.as_ref().is_some_and(|trial| trial.order.skips_log);
+    let path = arguments.cluster_log.as_deref().filter(|_| !skips_log);
+    let log = ClusterLog::start(path, &record.values.part()?)?;
+    arguments.run(&record, trial, open).map(ExitCode::from).inspect_err(|error| {
         if !error.is::<Usage>() {
             log.show();
         }
@@ -65,8 +68,8 @@ pub fn run(arguments: &RunArguments, open: OpenBackup) -> anyhow::Result<ExitCod
 }
 
 impl RunArguments {
-    fn run(&self, record: &Record, open: OpenBackup) -> anyhow::Result<u8> {
-        let (trial, mut options) = (Trial::of_process()?, self.cluster.clone());
+    fn run(&self, record: &Record, trial: Option<Trial>, open: OpenBackup) -> anyhow::Result<u8> {
+        let mut options = self.cluster.clone();
         options.rules.take_if(|_| trial.is_some());
         let mut plan = Plan::read(&options, record, open)?;
         plan.webhook_port = self.controller.is_some().then_some(self.webhook_port);

@@ -3,6 +3,7 @@
 
 mod draw;
 mod injector;
+mod pace;
 mod polls;
 mod rival;
 mod rule;
@@ -11,6 +12,7 @@ mod shrink;
 
 pub use self::draw::draw;
 pub use self::injector::{Crash, Faults, Fired, Site, Surroundings};
-pub use self::polls::{MAX_INTERVAL, Patience};
+pub use self::pace::{MAX_INTERVAL, Pace};
+pub use self::polls::Patience;
 pub use self::rule::{Fault, FaultRule, Occasion};
 pub use self::shrink::shrink;

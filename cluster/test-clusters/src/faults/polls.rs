@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Longest pause between two reads of one path that count as polling.
-pub const MAX_INTERVAL: Duration = Duration::from_secs(3);
+use super::pace::{MAX_INTERVAL, Pace};
+
 /// Time for a controller that reads without a cache to finish what it was doing when the test began to write.
 const SETTLING: Duration = Duration::from_millis(200);
 /// Wait for a poll. Few tests poll less often than once a second.
@@ -57,6 +57,11 @@ pub struct Patience {
 #[derive(Default)]
 struct State {
     reads: BTreeMap<Key, Series>,
+    pace: Pace,
+    /// Time of the test's first request.
+    begun: Option<Instant>,
+    /// Start of the last hold, by `pace`.
+    held_since: Option<Duration>,
     /// Requests that a fault has failed, and that have not come again.
     failed: BTreeSet<Key>,
     /// The failed requests whose answer was lost.
@@ -67,7 +72,6 @@ struct State {
     awaited: Option<Instant>,
     /// True from a crash to the controller's next request, but for Leases.
     is_down: bool,
-    has_held: bool,
     has_held_in_vain: bool,
     spared: usize,
     /// Time of the last write to a resource that the test was polling.
@@ -81,7 +85,16 @@ struct Series {
     first: Instant,
     previous: Instant,
     last: Instant,
+    last_by_pace: Duration,
     is_spared: bool,
+}
+
+/// A repeated read.
+struct Poll {
+    /// Since the first read.
+    waited: Duration,
+    /// Since the read before.
+    interval: Duration,
 }
 
 fn key(request: &Request) -> Key {
@@ -108,10 +121,13 @@ impl Polls {
 
     /// Notes a request. With patience, a test's last poll is held until the controller has had time to recover.
     pub async fn admit(&self, request: &Request, may_be_tests: bool) {
-        let Some(waited) = self.state().note(request, may_be_tests) else { return };
-        self.polled.send_replace(());
+        let Some(poll) = self.state().note(request, may_be_tests) else { return };
+        // A rare read may as well be that of a controller with the test's credentials.
+        if poll.interval < MAX_INTERVAL {
+            self.polled.send_replace(());
+        }
         let Some(patience) = self.patience.get() else { return };
-        if request.is_component || patience.hold_after.is_none_or(|after| waited < after) {
+        if request.is_component || patience.hold_after.is_none_or(|after| poll.waited < after) {
             return;
         }
         let Some(previous) = self.state().begin_hold(request, patience.spared) else { return };
@@ -140,7 +156,7 @@ impl Polls {
     }
 
     pub fn has_held(&self) -> bool {
-        self.state().has_held
+        self.state().held_since.is_some()
     }
 
     /// True if nothing that the test polled has changed during a hold, which has then only delayed the test.
@@ -186,15 +202,18 @@ impl State {
         if !series.is_spared && self.spared < spared {
             (series.is_spared, self.spared) = (true, self.spared + 1);
         }
-        self.has_held |= !series.is_spared;
-        (!series.is_spared).then_some(series.previous)
+        if series.is_spared {
+            return None;
+        }
+        self.held_since = Some(self.pace.now);
+        Some(series.previous)
     }
 
     fn note_news(&mut self, request: &Request, now: Instant) {
         // A held test reads nothing, so its polls count from the beginning of the hold.
-        let since = self.awaited.unwrap_or(now);
+        let since = self.held_since.unwrap_or(self.pace.now);
         let is_polled = |series: &Series| {
-            series.resource == request.resource && series.last + MAX_INTERVAL > since
+            series.resource == request.resource && series.last_by_pace + MAX_INTERVAL > since
         };
         if !matches!(request.verb.as_str(), "get" | "list" | "watch")
             && self.reads.values().any(is_polled)
@@ -203,9 +222,11 @@ impl State {
         }
     }
 
-    /// For a test's poll, returns how long the test has been repeating it.
-    fn note(&mut self, request: &Request, may_be_tests: bool) -> Option<Duration> {
+    fn note(&mut self, request: &Request, may_be_tests: bool) -> Option<Poll> {
         let (key, now) = (key(request), Instant::now());
+        if may_be_tests && !request.is_component && request.resource != "leases" {
+            self.pace.tick(now - *self.begun.get_or_insert(now));
+        }
         self.note_news(request, now);
         // A new process may wait a long time for the Lease of the one that has crashed.
         if !may_be_tests && request.resource != "leases" && std::mem::take(&mut self.is_down) {
@@ -230,19 +251,26 @@ impl State {
         None
     }
 
-    fn note_read(&mut self, request: &Request, now: Instant) -> Option<Duration> {
+    fn note_read(&mut self, request: &Request, now: Instant) -> Option<Poll> {
         if let Some(series) = self.reads.get_mut(&key(request))
-            && now - series.last < MAX_INTERVAL
+            && self.pace.now - series.last_by_pace < MAX_INTERVAL
         {
             series.previous = std::mem::replace(&mut series.last, now);
-            return Some(now - series.first);
+            series.last_by_pace = self.pace.now;
+            return Some(Poll { waited: now - series.first, interval: now - series.previous });
         }
         if self.reads.len() >= MAX_PATHS {
             self.reads.clear();
         }
-        let (resource, namespace) = (request.resource.clone(), request.namespace.clone());
-        let series =
-            Series { resource, namespace, first: now, previous: now, last: now, is_spared: false };
+        let series = Series {
+            resource: request.resource.clone(),
+            namespace: request.namespace.clone(),
+            first: now,
+            previous: now,
+            last: now,
+            last_by_pace: self.pace.now,
+            is_spared: false,
+        };
         self.reads.insert(key(request), series);
         None
     }
@@ -298,6 +326,23 @@ mod tests {
                 polls.admit(&request("update", ""), false).await;
             };
             assert_eq!(tokio::join!(test, controller).0, expected);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_rare_read_is_a_poll_unless_the_test_was_busy_meanwhile() {
+        for is_busy in [false, true] {
+            let (polls, hold_after) = (Polls::default(), Some(Duration::from_secs(7)));
+            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared: 0 });
+            polls.admit(&request("get", ""), true).await;
+            for _ in 0..10 {
+                sleep(Duration::from_secs(1)).await;
+                if is_busy {
+                    polls.admit(&request("watch", ""), true).await;
+                }
+            }
+            polls.admit(&request("get", ""), true).await;
+            assert_eq!(polls.has_held(), !is_busy);
         }
     }
 

@@ -21,6 +21,9 @@ mod text;
 pub use self::activity::{Activity, Busy, NotQuiet, Work};
 pub use self::command::{QuietCommand, ReportCommand, ReportFile, output_file, write_file};
 pub use self::html::page_of;
-pub use self::model::{Action, Downtime, Entry, Loop, Refused, Report, Run, Target, UserKind};
+pub use self::model::{
+    Action, Change, ChangeKind, Downtime, Entry, Field, Loop, Refused, Report, Run, Target,
+    UserKind,
+};
 pub use self::recorder::Recorder;
 pub use self::text::print_summary;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-/// Above the rows that 5,000 nodes take in the table of counts.
+/// Above the rows that 5,000 nodes take in the table of counts. Further ones are counted under `(other)` or omitted,
+/// and the report says so.
 pub(super) const MAX_ROWS: usize = 100_000;
 
 #[derive(Clone)]

@@ -14,11 +14,14 @@ use crate::faults::Patience;
 
 /// A failure that comes in every second run escapes this many replays once in thirty times.
 const REPLAYS: usize = 5;
+/// The share of its timeout after which a test is about to give up.
+const NEAR_TIMEOUT: f64 = 0.7;
 
 pub(super) enum Verdict {
     Confirmed,
     /// The controller only needs more time than the suite gives it.
     Late,
+    /// A slow machine may have caused it, and no replay that waits has failed.
     Unrepeated,
 }
 
@@ -31,7 +34,7 @@ impl Search<'_> {
         }
         let (seed, limit) = (suspect.finding.seed, base::duration::format(self.options.patience));
         eprintln!("confirming seed {seed}; a late controller gets up to {limit} (--patience) ...");
-        let mut hold_after = self.near_timeout(&suspect.run.outcome);
+        let mut hold_after = self.timeout(&suspect.run.outcome).map(near);
         let (mut spared, mut seen) = (0, vec![harm]);
         for _ in 0..REPLAYS {
             let run = self.replay_patiently(suspect, hold_after, spared)?;
@@ -43,7 +46,10 @@ impl Search<'_> {
                     spared += 1;
                     continue;
                 }
-                if outcome.has_needed_patience && outcome.fired == suspect.finding.rules {
+                // The time after its end cannot have helped a suite.
+                let has_needed_patience =
+                    outcome.has_held || (harm != Harm::Suite && outcome.has_settled_late);
+                if has_needed_patience && outcome.fired == suspect.finding.rules {
                     return Ok(Verdict::Late);
                 }
                 suspect.finding.is_erratic = true;
@@ -54,11 +60,10 @@ impl Search<'_> {
             }
             suspect.is_repeated |= again.harm == suspect.finding.failure.harm;
             // The test has given up sooner than before, so nothing has waited for the controller.
-            let sooner = self
-                .near_timeout(outcome)
-                .filter(|near| hold_after.is_none_or(|after| *near < after));
-            if sooner.is_some() && !outcome.has_needed_patience {
-                hold_after = sooner;
+            if let Some(timeout) = self.timeout(outcome)
+                && hold_after.is_none_or(|after| timeout < after)
+            {
+                hold_after = Some(near(timeout));
                 continue;
             }
             if outcome.has_given_up {
@@ -74,12 +79,14 @@ impl Search<'_> {
                 return Ok(Verdict::Confirmed);
             }
         }
-        Ok(if self.has_awaited_come(&suspect.run.outcome) {
+        let (harm, outcome) = (suspect.finding.failure.harm, &suspect.run.outcome);
+        // Other objects count only in a run that has waited for the usual ones.
+        let is_certain = suspect.is_repeated && harm.is_disturbance();
+        Ok(if self.has_awaited_come(outcome) {
             Verdict::Late
-        } else if suspect.is_repeated && suspect.finding.failure.harm.is_disturbance() {
+        } else if is_certain || !self.may_be_late(harm, outcome) {
             Verdict::Confirmed
         } else {
-            // Other objects count only in a run that has waited for the usual ones.
             Verdict::Unrepeated
         })
     }
@@ -89,16 +96,16 @@ impl Search<'_> {
         match harm {
             Harm::Suite => {
                 let waits = self.waits(outcome);
-                waits.near_timeout().is_some()
-                    || outcome.ended_at.is_some_and(|end| waits.awaited(end).is_some())
+                waits.timeout().is_some()
+                    || outcome.ended_at.is_some_and(|end| waits.last_wait(end).is_some())
             }
             Harm::Death | Harm::Refusals => false,
             Harm::State | Harm::Loop | Harm::Content => true,
         }
     }
 
-    /// For a test that cannot be held, because it watches or its request has a deadline: the object that it was
-    /// waiting for has changed after its end, and then all objects were the usual ones.
+    /// For a test that cannot be held, because it watches or its request has a deadline: there was news of the
+    /// awaited object after its end, and then all objects were the usual ones.
     fn has_caught_up(&self, outcome: &Outcome) -> bool {
         self.has_awaited_come(outcome) && self.usual.is_otherwise_sound(outcome)
     }
@@ -108,12 +115,12 @@ impl Search<'_> {
             && outcome.ended_at.is_some_and(|end| self.waits(outcome).has_come_after(end))
     }
 
-    fn near_timeout(&self, outcome: &Outcome) -> Option<Duration> {
-        self.waits(outcome).near_timeout().filter(|_| outcome.code != Some(0))
+    fn timeout(&self, outcome: &Outcome) -> Option<Duration> {
+        self.waits(outcome).timeout().filter(|_| outcome.code != Some(0))
     }
 
     fn waits<'a>(&'a self, outcome: &'a Outcome) -> Waits<'a> {
-        Waits::new(&outcome.report, &self.user)
+        Waits::new(&outcome.report, &self.user, &self.baseline)
     }
 
     fn replay_patiently(
@@ -128,4 +135,8 @@ impl Search<'_> {
         let order = Order { patience, time_limit, ..self.order(&finding.rules) };
         self.perform(&format!("seed {} with patience", finding.seed), order, &finding.rules)
     }
+}
+
+fn near(timeout: Duration) -> Duration {
+    timeout.mul_f64(NEAR_TIMEOUT)
 }

@@ -13,7 +13,8 @@ use super::finding::Finding;
 use super::judge::{Usual, deaths};
 use super::junit::{self, Case};
 use super::options::{SuiteOptions, with_faults};
-use super::trial::{Finished, Order, perform_all};
+use super::trial::{Finished, Order, Outcome, perform_all};
+use super::waits::Baseline;
 use crate::faults::{Fault, FaultRule, Site, draw};
 use crate::report::{Action, write_file};
 
@@ -35,6 +36,7 @@ pub struct Search<'a> {
     pub(super) command_words: usize,
     pub(super) time_limit: Option<Duration>,
     pub(super) usual: Usual,
+    pub(super) baseline: Baseline,
     /// Those that fail the search.
     pub(super) findings: Vec<Finding>,
     /// Those that would with `--strict`.
@@ -71,6 +73,7 @@ impl<'a> Search<'a> {
             command_words,
             time_limit,
             usual,
+            baseline: Baseline::default(),
             findings,
             warnings,
             distinct,
@@ -143,10 +146,10 @@ impl<'a> Search<'a> {
         let jobs = self.options.range().take(self.options.jobs.into()).count();
         if jobs > 1 {
             let orders: Vec<Order> = (0..jobs).map(|_| self.order(&[])).collect();
-            let runs = perform_all(&orders, Progress::on_terminal("runs side by side"))?;
+            let runs = perform_all(orders, Progress::on_terminal("runs side by side"))?;
             let mut failures = runs.iter().filter_map(|run| self.usual.judge(&run.outcome));
             let Some(failure) = failures.find(|failure| failure.harm.is_disturbance()) else {
-                runs.iter().for_each(|run| self.usual.add(&run.outcome));
+                runs.iter().for_each(|run| self.add_usual(&run.outcome));
                 return Ok(jobs);
             };
             eprintln!(
@@ -211,7 +214,7 @@ impl<'a> Search<'a> {
         }
         let orders: Vec<Order> = seeds.iter().map(|(_, drawn)| self.order(drawn)).collect();
         let names: Vec<String> = seeds.iter().map(|(seed, _)| format!("seed {seed}")).collect();
-        let runs = perform_all(&orders, Progress::on_terminal(names.join(", ")))?;
+        let runs = perform_all(orders, Progress::on_terminal(names.join(", ")))?;
         let tried = seeds.into_iter().zip(runs).map(|((seed, drawn), mut run)| {
             self.note(&format!("seed {seed}"), &mut run, &drawn);
             Tried { seed, drawn, run }
@@ -252,9 +255,14 @@ impl<'a> Search<'a> {
     pub(super) fn trial(&mut self, name: &str, drawn: &[FaultRule]) -> anyhow::Result<Finished> {
         let run = self.perform(name, self.order(drawn), drawn)?;
         if drawn.is_empty() && run.has_passed() {
-            self.usual.add(&run.outcome);
+            self.add_usual(&run.outcome);
         }
         Ok(run)
+    }
+
+    fn add_usual(&mut self, outcome: &Outcome) {
+        self.usual.add(outcome);
+        self.baseline.add(&outcome.report, &self.user);
     }
 
     pub(super) fn perform(
@@ -264,7 +272,7 @@ impl<'a> Search<'a> {
         drawn: &[FaultRule],
     ) -> anyhow::Result<Finished> {
         let mut run =
-            perform_all(&[order], Progress::on_terminal(name))?.pop().context("no run")?;
+            perform_all(vec![order], Progress::on_terminal(name))?.pop().context("no run")?;
         self.note(name, &mut run, drawn);
         Ok(run)
     }

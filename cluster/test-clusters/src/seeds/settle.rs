@@ -34,7 +34,7 @@ pub async fn settle(running: &Running, code: Option<u8>, order: &Order) -> anyho
         polls.begin_wait();
     }
     let mut inventory = await_usual(running, &order.usual, brief).await?;
-    let mut has_needed_patience = polls.has_held();
+    let mut has_settled_late = false;
     if let Some(patience) = order.patience {
         if !polls.has_held() {
             polls.begin_wait();
@@ -42,12 +42,12 @@ pub async fn settle(running: &Running, code: Option<u8>, order: &Order) -> anyho
         if !inventory.is_like(&order.usual) {
             let had_other_numbers = !inventory.differences(&order.usual).is_empty();
             inventory = await_usual(running, &order.usual, patience.limit).await?;
-            has_needed_patience |= inventory.is_like(&order.usual)
+            has_settled_late = inventory.is_like(&order.usual)
                 || (had_other_numbers && inventory.differences(&order.usual).is_empty());
         }
         if !is_quiet {
             is_quiet = running.recorder.is_quiet(QUIET, PATIENT_TIMEOUT.min(patience.limit)).await;
-            has_needed_patience |= is_quiet;
+            has_settled_late |= is_quiet;
         }
     }
     let outcome = running.outcome();
@@ -59,7 +59,7 @@ pub async fn settle(running: &Running, code: Option<u8>, order: &Order) -> anyho
         ended_at: Some(outcome.report.seconds_until(ended)),
         endless: if is_quiet { Vec::new() } else { outcome.report.lasting_loops() },
         inventory: Some(inventory),
-        has_needed_patience,
+        has_settled_late,
         has_given_up: polls.awaits_retry(),
         ..outcome
     })

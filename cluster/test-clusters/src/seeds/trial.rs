@@ -40,6 +40,8 @@ pub struct Order {
     pub usual: Vec<Inventory>,
     /// Manifests with the controller's only rights.
     pub role: Option<Vec<Value>>,
+    /// True if a run beside this one writes `--cluster-log`.
+    pub skips_log: bool,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -58,8 +60,10 @@ pub struct Outcome {
     pub ended_at: Option<f64>,
     /// The loops that kept the controller from settling.
     pub endless: Vec<Loop>,
-    /// True if a poll was held, or if the controller has settled only in the time that patience added.
-    pub has_needed_patience: bool,
+    /// True if a poll was held.
+    pub has_held: bool,
+    /// True if the controller has settled only in the time that patience added after the suite.
+    pub has_settled_late: bool,
     /// True if a hold has only delayed the test, and so may have removed a race.
     pub has_held_in_vain: bool,
     /// True if a request that a fault has failed has not come again.
@@ -78,7 +82,7 @@ impl Outcome {
                 *most = count.max(*most);
             }
             merged.fired.extend(other.fired);
-            merged.has_needed_patience |= other.has_needed_patience;
+            merged.has_held |= other.has_held;
             merged.has_held_in_vain |= other.has_held_in_vain;
             merged.report.denials.extend(other.report.denials);
             merged.report.refusals.extend(other.report.refusals);
@@ -131,7 +135,8 @@ struct NotStarted {
 }
 
 /// Performs the orders side by side. `progress` ends before anything is printed.
-pub fn perform_all(orders: &[Order], progress: Progress) -> anyhow::Result<Vec<Finished>> {
+pub fn perform_all(mut orders: Vec<Order>, progress: Progress) -> anyhow::Result<Vec<Finished>> {
+    orders.iter_mut().rev().skip(1).for_each(|order| order.skips_log = true);
     let runs: anyhow::Result<Vec<Finished>> = std::thread::scope(|scope| {
         let threads: Vec<_> = orders.iter().map(|order| scope.spawn(|| order.perform())).collect();
         let runs = threads.into_iter().map(|thread| thread.join());

@@ -1,68 +1,142 @@
 //! A failed test's polls and watches, as the timeline shows them. Pure.
+//!
+//! The server does not know what a test waits for. It goes by *news*: a change of the awaited object that the wait has
+//! not seen before, other than a time or a counter that moves on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::faults::MAX_INTERVAL;
-use crate::report::{Action, Entry, Report, Target, UserKind};
+use serde_json::Value;
+
+use crate::faults::{MAX_INTERVAL, Pace};
+use crate::report::{Action, Change, ChangeKind, Entry, Field, Report, Target, UserKind};
 
 /// Seconds from which a wait may have run into a test's timeout. Gomega's default is one second.
 const SHORTEST_TIMEOUT: f64 = 0.7;
-/// The share of such a wait after which the test is about to give up.
-const NEAR_TIMEOUT: f64 = 0.7;
+
+/// The waits and writes of the runs without faults.
+#[derive(Default)]
+pub struct Baseline {
+    /// Seconds of the longest wait for each resource.
+    longest: BTreeMap<String, f64>,
+    /// Resource, path and value of each field that was written.
+    values: BTreeSet<(String, String, String)>,
+}
+
+impl Baseline {
+    pub fn add(&mut self, report: &Report, controller: &str) {
+        for reads in Waits::new(report, controller, &Self::default()).series() {
+            let longest = self.longest.entry(reads[0].action.target.resource.clone()).or_default();
+            *longest = longest.max(seconds(&reads));
+        }
+        for change in report.timeline.iter().flat_map(|entry| &entry.changes) {
+            for field in &change.fields {
+                self.values.extend(field.to.iter().map(|to| written(change, &field.path, to)));
+            }
+        }
+    }
+
+    /// The parts of a change that may be news: all but the replacement of one unusual value by another.
+    fn steps(&self, change: &Change) -> Vec<String> {
+        let Target { namespace, name, .. } = &change.object;
+        if change.kind != ChangeKind::Updated {
+            return vec![format!("{namespace}/{name} {:?}", change.kind)];
+        }
+        let step = |field: &Field| {
+            let is_usual = |value| self.values.contains(&written(change, &field.path, value));
+            let (from, to) = (field.from.as_ref(), field.to.as_ref());
+            (from.is_none_or(is_usual) || to.is_none_or(is_usual))
+                .then(|| format!("{namespace}/{name} {} {from:?} {to:?}", field.path))
+        };
+        change.fields.iter().filter_map(step).collect()
+    }
+
+    /// True if the wait is too long for a check that nothing changes, which lasts as long without faults.
+    fn is_exceeded_by(&self, reads: &[&Entry]) -> bool {
+        let longest = self.longest.get(&reads[0].action.target.resource);
+        seconds(reads) >= longest.copied().unwrap_or_default() + SHORTEST_TIMEOUT
+    }
+}
+
+fn written(change: &Change, path: &str, value: &Value) -> (String, String, String) {
+    (change.object.resource.clone(), path.to_owned(), value.to_string())
+}
 
 pub struct Waits<'a> {
     timeline: &'a [Entry],
     /// The users that are not the test.
     others: Vec<&'a str>,
+    baseline: &'a Baseline,
+}
+
+/// A wait in which a test has ended, in seconds of the timeline.
+pub struct LastWait<'a> {
+    target: &'a Target,
+    since: f64,
+    /// The test has seen no later change.
+    until: f64,
 }
 
 impl<'a> Waits<'a> {
-    pub fn new(report: &'a Report, controller: &'a str) -> Self {
+    pub fn new(report: &'a Report, controller: &'a str, baseline: &'a Baseline) -> Self {
         let built_in = report.users.iter().filter(|user| user.kind == UserKind::BuiltIn);
         let others = built_in.map(|user| user.name.as_str()).chain([controller]).collect();
-        Self { timeline: &report.timeline, others }
+        Self { timeline: &report.timeline, others, baseline }
     }
 
-    /// The time after which a repeated poll is about to time out, going by the last wait that was in vain.
-    pub fn near_timeout(&self) -> Option<Duration> {
+    /// The length of the last polling that the test has given up. One that is longer than usual comes first.
+    pub fn timeout(&self) -> Option<Duration> {
         let series = self.series();
-        let answered: Vec<f64> = series
-            .iter()
-            .filter(|reads| self.has_news(reads))
-            .map(|reads| last_two(reads).1.at)
-            .collect();
-        let vain = series.iter().filter_map(|reads| {
-            let (previous, last) = last_two(reads);
-            // One round of a wait may read several objects, of which one has the news.
-            let is_answered =
-                answered.iter().any(|at| (at - last.at).abs() < last.at - previous.at);
-            let seconds = last.at - reads[0].at;
-            (!is_answered && seconds >= SHORTEST_TIMEOUT).then_some((last.at, seconds))
-        });
-        let (_, seconds) = vain.max_by(|one, other| one.0.total_cmp(&other.0))?;
-        Some(Duration::from_secs_f64(seconds * NEAR_TIMEOUT))
+        let rank = |reads: &[&Entry]| (self.baseline.is_exceeded_by(reads), last_two(reads).1.at);
+        let failed = series.iter().filter(|reads| self.has_timed_out(reads, &series));
+        let last = failed.max_by(|one, other| {
+            rank(one).partial_cmp(&rank(other)).unwrap_or(std::cmp::Ordering::Equal)
+        })?;
+        Some(Duration::from_secs_f64(seconds(last)))
     }
 
-    /// The object of the watch or poll in which the test ended at `end`, if it had been waiting for a while.
-    pub fn awaited(&self, end: f64) -> Option<&Target> {
-        let last = self
-            .of_test()
-            .filter(|entry| entry.at < end)
-            .max_by(|one, other| one.at.total_cmp(&other.at))?;
+    /// The watch or poll in which the test ended at `end`, if it has given that up.
+    pub fn last_wait(&self, end: f64) -> Option<LastWait<'a>> {
+        let last = latest(self.of_test().filter(|entry| entry.at < end))?;
+        let target = &last.action.target;
+        if last.action.verb == "watch" {
+            let lately = end - SHORTEST_TIMEOUT;
+            let has_timed_out = last.at <= lately && !self.has_news(target, last.at, lately, end);
+            return has_timed_out.then_some(LastWait { target, since: last.at, until: end });
+        }
         let series = self.series();
-        let polled = series.iter().find(|reads| std::ptr::eq(last_two(reads).1, last));
-        let since = if last.action.verb == "watch" { last.at } else { polled?[0].at };
-        let (target, lately) = (&last.action.target, end - SHORTEST_TIMEOUT);
-        (since <= lately && !self.has_changed(target, lately, end)).then_some(target)
+        let reads = series.iter().find(|reads| std::ptr::eq(last_two(reads).1, last))?;
+        let wait = LastWait { target, since: reads[0].at, until: end.min(last.at + last.seconds) };
+        self.has_timed_out(reads, &series).then_some(wait)
     }
 
-    /// True if what the test was waiting for at `end` has changed afterwards.
+    /// True if there was news of what the test was waiting for at `end`, after it had last looked.
     pub fn has_come_after(&self, end: f64) -> bool {
-        self.awaited(end).is_some_and(|target| self.has_changed(target, end, f64::MAX))
+        let wait = self.last_wait(end);
+        wait.is_some_and(|wait| self.has_news(wait.target, wait.since, wait.until, f64::MAX))
     }
 
-    fn of_test(&self) -> impl Iterator<Item = &Entry> {
+    /// A wait that ends after news has succeeded, unless it was unusually long and the test then only cleans up.
+    fn has_timed_out(&self, reads: &[&Entry], all: &[Vec<&Entry>]) -> bool {
+        let (previous, last) = last_two(reads);
+        // One round of a wait may read several objects, of which one has the news.
+        let is_answered = || {
+            all.iter().any(|other| {
+                let (before, end) = last_two(other);
+                let (target, until) = (&end.action.target, end.at + end.seconds);
+                (end.at - last.at).abs() < last.at - previous.at
+                    && self.has_news(target, other[0].at, before.at, until)
+            })
+        };
+        let is_last_step = || {
+            let steps = self.of_test().filter(|entry| !entry.action.verb.starts_with("delete"));
+            latest(steps).is_some_and(|step| std::ptr::eq(step, last))
+        };
+        seconds(reads) >= SHORTEST_TIMEOUT
+            && (!is_answered() || (self.baseline.is_exceeded_by(reads) && is_last_step()))
+    }
+
+    fn of_test(&self) -> impl Iterator<Item = &'a Entry> {
         self.timeline.iter().filter(|entry| {
             !self.others.contains(&entry.action.user.as_str())
                 && entry.action.target.resource != "leases"
@@ -70,126 +144,74 @@ impl<'a> Waits<'a> {
     }
 
     /// Each run of two or more reads of one object, as the server counts them when it holds a poll.
-    fn series(&self) -> Vec<Vec<&Entry>> {
-        let mut open: BTreeMap<&Action, Vec<&Entry>> = BTreeMap::new();
-        let mut all = Vec::new();
+    fn series(&self) -> Vec<Vec<&'a Entry>> {
+        // With the time of the last read, by `pace`.
+        let mut open: BTreeMap<&Action, (Vec<&Entry>, Duration)> = BTreeMap::new();
+        let (mut all, mut pace) = (Vec::new(), Pace::default());
         for entry in self.of_test() {
+            pace.tick(Duration::from_secs_f64(entry.at));
             let target = &entry.action.target;
             match entry.action.verb.as_str() {
                 "watch" => {}
                 "get" | "list" => {
-                    let reads = open.entry(&entry.action).or_default();
-                    if reads
-                        .last()
-                        .is_some_and(|last| entry.at - last.at >= MAX_INTERVAL.as_secs_f64())
-                    {
+                    let (reads, last) = open.entry(&entry.action).or_default();
+                    if pace.now - std::mem::replace(last, pace.now) >= MAX_INTERVAL {
                         all.push(std::mem::take(reads));
                     }
                     reads.push(entry);
                 }
-                _ => {
-                    let ended = open.iter_mut().filter(|(read, _)| {
-                        read.target.plural() == target.plural()
-                            && read.target.namespace == target.namespace
-                    });
-                    all.extend(
-                        ended
-                            .map(|(_, reads)| std::mem::take(reads))
-                            .filter(|reads| reads.len() > 1),
-                    );
-                }
+                _ => open.retain(|read, (reads, _)| {
+                    let has_ended = read.target.plural() == target.plural()
+                        && read.target.namespace == target.namespace;
+                    all.extend(has_ended.then(|| std::mem::take(reads)));
+                    !has_ended
+                }),
             }
         }
-        all.extend(open.into_values());
+        all.extend(open.into_values().map(|(reads, _)| reads));
         all.retain(|reads| reads.len() > 1);
         all
     }
 
-    /// True if the last read may have had another answer than the one before.
-    fn has_news(&self, reads: &[&Entry]) -> bool {
-        let (previous, last) = last_two(reads);
-        self.has_changed(&last.action.target, previous.at, last.at + last.seconds)
-    }
-
-    fn has_changed(&self, read: &Target, from: f64, to: f64) -> bool {
+    /// True if a wait that began at `since` had news between `from` and `to`.
+    fn has_news(&self, read: &Target, since: f64, from: f64, to: f64) -> bool {
         let fits = |wanted: &str, given: &str| wanted.is_empty() || wanted == given;
-        let during =
-            self.timeline.iter().filter(|entry| entry.at + entry.seconds >= from && entry.at < to);
-        during.flat_map(|entry| &entry.changes).any(|change| {
+        let is_read = |change: &&Change| {
             let object = &change.object;
             object.group == read.group
                 && object.resource == read.plural()
                 && fits(&read.namespace, &object.namespace)
                 && fits(&read.name, &object.name)
-        })
+        };
+        let mut seen = BTreeSet::new();
+        let during =
+            self.timeline.iter().filter(|entry| entry.at + entry.seconds >= since && entry.at < to);
+        for entry in during {
+            let changes = entry.changes.iter().filter(is_read);
+            for step in changes.flat_map(|change| self.baseline.steps(change)) {
+                if seen.insert(step) && entry.at + entry.seconds >= from {
+                    return true;
+                }
+            }
+        }
+        false
     }
+}
+
+fn latest<'a>(entries: impl Iterator<Item = &'a Entry>) -> Option<&'a Entry> {
+    entries.max_by(|one, other| one.at.total_cmp(&other.at))
 }
 
 fn last_two<'a>(reads: &[&'a Entry]) -> (&'a Entry, &'a Entry) {
     (reads[reads.len() - 2], reads[reads.len() - 1])
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    fn entry(at: f64, user: &str, verb: &str, name: &str) -> Entry {
-        let change = json!({
-            "type": "updated", "resource": "secrets", "name": name, "resourceVersion": "1",
-            "fields": [], "moreFields": 0,
-        });
-        let changes = if verb == "update" { vec![change] } else { Vec::new() };
-        let entry = json!({
-            "at": at, "seconds": 0.0, "user": user, "verb": verb, "resource": "secrets", "name": name,
-            "outcome": "ok", "changes": changes,
-        });
-        serde_json::from_value(entry).expect("an entry")
-    }
-
-    /// The test reads `a` and `b` each second until the tenth.
-    fn polling(further: &[Entry]) -> Vec<Entry> {
-        let round = |at: u8| {
-            [entry(at.into(), "test", "get", "a"), entry(f64::from(at) + 0.1, "test", "get", "b")]
-        };
-        (0..=10).flat_map(round).chain(further.iter().cloned()).collect()
-    }
-
-    #[test]
-    fn only_a_wait_without_news_at_its_end_has_timed_out() {
-        for (at, name, expected) in
-            [(5.0, "b", Some(7.0)), (9.5, "other", Some(7.0)), (10.05, "b", None)]
-        {
-            let timeline = polling(&[entry(at, "controller", "update", name)]);
-            let near = Waits { timeline: &timeline, others: vec!["controller"] }.near_timeout();
-            assert_eq!(near.map(|time| time.as_secs_f64().round()), expected, "{at} {name}");
-        }
-    }
-
-    #[test]
-    fn a_later_write_counts_only_if_the_test_was_waiting_for_it() {
-        let late = |name| entry(12.0, "controller", "update", name);
-        for (timeline, expected) in [
-            (polling(&[late("b")]), true),
-            (polling(&[late("other")]), false),
-            (polling(&[entry(10.2, "test", "delete", "b"), late("b")]), false),
-            (vec![entry(1.0, "test", "watch", ""), late("b")], true),
-            (
-                vec![entry(1.0, "test", "watch", ""), entry(2.0, "test", "get", "b"), late("b")],
-                false,
-            ),
-            (
-                vec![
-                    entry(1.0, "test", "watch", ""),
-                    entry(10.2, "controller", "update", "b"),
-                    late("b"),
-                ],
-                false,
-            ),
-        ] {
-            let waits = Waits { timeline: &timeline, others: vec!["controller"] };
-            assert_eq!(waits.has_come_after(10.3), expected, "{:?}", timeline.last());
-        }
-    }
+/// The length of a wait, with the time for which its last poll was held.
+fn seconds(reads: &[&Entry]) -> f64 {
+    let (_, last) = last_two(reads);
+    last.at + last.seconds - reads[0].at
 }
+
+#[cfg(test)]
+#[path = "waits_test.rs"]
+mod tests;
