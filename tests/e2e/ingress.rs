@@ -1,7 +1,7 @@
 //! The objects that the Ingress and the load balancer of `coracle up` read beside their own.
 
 use serde_json::json;
-use tests::{Cluster, Up, coracle, run, until};
+use tests::{Cluster, Up, coracle, eventually, run, until};
 
 use crate::services::{answered_by, curl_finds, event, kubectl, pod};
 
@@ -94,5 +94,55 @@ fn an_add_on_that_is_off_names_its_flag() {
     kubectl(&cluster, "create ingress a --rule=a.test/*=a:80");
     event(&cluster, "--ingress");
     event(&cluster, "--load-balancer-pool");
+    cluster.stop();
+}
+
+#[test]
+fn a_guard_of_another_controller_closes_its_route_until_it_is_deleted() {
+    let definitions = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/gateway/definitions.yaml");
+    let mut cluster = Up::containers()
+        .on_all_addresses()
+        .arg("--gateway")
+        .arg(format!("--gateway-definitions={definitions}"))
+        .start();
+    let create = |object: serde_json::Value| {
+        let text = object.to_string();
+        eventually(&text, || cluster.kubectl_with(&["apply", "-f", "-"], &text).succeeded());
+    };
+    // Any of them that the proxy may not list would keep it from following the routes.
+    for http_ports::GuardKind { group, kind, plural, .. } in &http_ports::GUARD_KINDS {
+        let schema = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+        let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
+        create(json!({
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": format!("{plural}.{group}")},
+            "spec": {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural}, "versions": [version]},
+        }));
+    }
+    pod(&cluster, "a");
+    kubectl(&cluster, "expose pod a --port=8080");
+    let listener = json!({"name": "http", "port": 80, "protocol": "HTTP"});
+    let rule = json!({"backendRefs": [{"name": "a", "port": 8080}]});
+    for (kind, spec) in [
+        ("Gateway", json!({"gatewayClassName": "coracle", "listeners": [listener]})),
+        ("HTTPRoute", json!({"parentRefs": [{"name": "web"}], "rules": [rule]})),
+    ] {
+        create(
+            json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": kind, "metadata": {"name": "web"}, "spec": spec}),
+        );
+    }
+    curl_finds("hello from a", "127.0.0.1");
+
+    create(json!({
+        "apiVersion": "gateway.envoyproxy.io/v1",
+        "kind": "SecurityPolicy",
+        "metadata": {"name": "login"},
+        "spec": {"targetRefs": [{"kind": "Gateway", "name": "web"}], "basicAuth": {}},
+    }));
+    curl_finds("HTTP/1.1 500", "127.0.0.1");
+    status_says(&cluster, "SecurityPolicy default/login");
+    kubectl(&cluster, "delete securitypolicy login");
+    curl_finds("hello from a", "127.0.0.1");
     cluster.stop();
 }

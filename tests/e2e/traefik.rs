@@ -71,5 +71,7 @@ fn the_built_in_proxy_serves_beside_traefik_while_something_needs_it() {
     start(&shell, "--ingress-buffer-uploads");
     answers("site", "named.test");
     reports("rules out the built-in proxy for --ingress-buffer-uploads");
+    answers("site", "named.test");
+    curl_finds("hello from traefik", &format!("{node}:81"));
     shell.ok("coracle rm");
 }

@@ -29,7 +29,7 @@ pub const LOOKUPS: &str = "/lookups";
 /// Followed by a client's socket address. Answers with the address of the pod behind it.
 pub const ORIGIN: &str = "/origin/";
 
-/// The kernel's limit for one message.
+/// The kernel's limit for one message. A successor opens further sockets anew, on free ports.
 const MAX_SOCKETS: usize = 253;
 const MAX_BYTES: usize = 1 << 20;
 
@@ -195,6 +195,7 @@ mod tests {
                     has_ingresses: true,
                     has_gateways: false,
                     own_flags: Vec::new(),
+                    has_balancer_on_nodes: false,
                     node: String::new(),
                     address: address.into(),
                     server_address: address.into(),

@@ -10,7 +10,6 @@ use serde_json::Value;
 use crate::fields::{name, namespace};
 use crate::observed::Observed;
 use crate::rules::custom::Unready;
-use crate::rules::network::attachments::Attachment;
 use crate::{Infrastructure, Kind, Problem, Reference, Unchecked};
 
 /// kubectl's copy of the whole object.
@@ -70,7 +69,7 @@ pub struct Evidence {
     /// The custom objects whose condition `Ready` is false.
     pub unready: Vec<Unready>,
     /// Those that attach to Gateways and routes.
-    pub attachments: Vec<Attachment>,
+    pub policies: Vec<http_ports::Policy>,
     pub unchecked: Vec<Unchecked>,
 }
 

@@ -31,12 +31,15 @@ pub enum Owner {
     Held(Conflict),
 }
 
-#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Conflict {
     /// The flags, or an Ingress, that need the built-in proxy.
     pub need: String,
     /// The value of Traefik's chart with which it cannot stand behind that proxy.
     pub obstacle: String,
+    /// True if Traefik guards all its routes. Its Ingresses are then closed while it is held back.
+    #[serde(default)]
+    pub guards_all_routes: bool,
 }
 
 /// The division of the work between the built-in proxy and Traefik.
@@ -91,16 +94,20 @@ impl Owner {
         match self {
             Self::BuiltIn | Self::Traefik { .. } => false,
             Self::Shared(sharing) => sharing.ingresses.contains(&format!("{namespace}/{name}")),
-            Self::Held(_) => true,
+            Self::Held(conflict) => !conflict.guards_all_routes,
         }
     }
 
     /// The loss that a conflict causes, with the ways out.
     pub fn problem(&self) -> Option<String> {
-        let (loss, Conflict { need, obstacle }) = match self {
+        let (loss, Conflict { need, obstacle, .. }) = match self {
             Self::Traefik { conflict: Some(conflict) } => {
                 ("Traefik has the ports 80 and 443, so the built-in proxy serves nothing", conflict)
             }
+            Self::Held(conflict) if conflict.guards_all_routes => (
+                "Traefik's routes are not served at the ports 80 and 443, nor are the Ingresses that it guards",
+                conflict,
+            ),
             Self::Held(conflict) => {
                 ("Traefik's routes are not served at the ports 80 and 443", conflict)
             }

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 use std::time::Instant;
 
+use http_ports::Policy;
 use serde_json::Value;
 
 use super::evidence::{TIME_LIMIT, skip};
 use super::{Error, JSON, Source, each, json};
 use crate::fields::{condition, elements, encode, text, uid};
 use crate::rules::custom::Unready;
-use crate::rules::network::attachments::Attachment;
 use crate::spec::strings;
 use crate::{Evidence, Kind, State};
 
@@ -21,6 +21,7 @@ const MAX_UNREADY: usize = 100;
 const WHAT: &str = "some custom objects";
 
 struct CustomKind {
+    group: String,
     name: String,
     /// As kubectl takes it: `certificates.cert-manager.io`.
     resource: String,
@@ -64,7 +65,7 @@ fn list(
             skip(evidence, WHAT, &format!("there are too many to read all {}", kind.resource));
             return false;
         }
-        evidence.attachments.extend(Attachment::all_of(&kind.name, &object));
+        evidence.policies.extend(Policy::from_object(&kind.group, &kind.name, &object));
         if !condition(&object, "Ready").is_null() {
             judged.insert(uid(&object).to_owned());
             evidence.unready.extend(Unready::from_object(&kind.name, &kind.resource, &object));
@@ -93,6 +94,7 @@ fn custom_kinds(discovery: &Value, state: &State) -> Vec<CustomKind> {
                     && seen.insert((name, plural))
                 {
                     kinds.push(CustomKind {
+                        group: name.to_owned(),
                         name: text(resource, "/responseKind/kind").to_owned(),
                         resource: format!("{plural}.{name}"),
                         path: format!("{root}{scope}/{}", encode(plural)),

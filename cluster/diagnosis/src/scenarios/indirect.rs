@@ -4,7 +4,6 @@ use serde_json::json;
 
 use super::shop::{Shop, ago, condition, owner, shop, streak};
 use crate::Kind;
-use crate::rules::network::attachments::Attachment;
 
 #[track_caller]
 pub fn mentions(shop: &Shop, words: &str, expected: bool) {
@@ -240,19 +239,19 @@ fn an_internal_class_is_not_private_beside_another() {
 }
 
 #[test]
-fn a_guard_of_another_controller_is_missed_on_a_gateway_of_ours() {
-    let target =
-        |name| json!({"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": name});
-    for (controller, spec, is_told) in [
-        ("coracle.io/gateway", json!({"targetRefs": [target("door")]}), true),
-        ("coracle.io/gateway", json!({"targetSelectors": [{"kind": "Gateway"}]}), true),
-        (
-            "coracle.io/gateway",
-            json!({"selector": {"matchLabels": {"a.io/gateway-name": "door"}}}),
-            true,
-        ),
-        ("coracle.io/gateway", json!({"targetRef": target("other")}), false),
-        ("istio.io/gateway", json!({"targetRef": target("door")}), false),
+fn an_ignored_policy_of_another_controller_is_missed_on_a_gateway_of_ours() {
+    let target = |name: &str| json!({"targetRefs": [{"kind": "Gateway", "name": name}]});
+    let pods = || json!({"selector": {"matchLabels": {"a.io/gateway-name": "door"}}});
+    let ours = "coracle.io/gateway";
+    for (controller, group, kind, spec, is_told) in [
+        (ours, "a.test", "AuthPolicy", target("door"), true),
+        (ours, "a.test", "RetryPolicy", json!({"targetSelectors": [{"kind": "Gateway"}]}), true),
+        (ours, "telemetry.istio.io", "Telemetry", pods(), true),
+        (ours, "monitoring.coreos.com", "PodMonitor", pods(), false),
+        (ours, "a.test", "Probe", target("door"), false),
+        (ours, "security.istio.io", "AuthorizationPolicy", target("door"), false),
+        (ours, "a.test", "AuthPolicy", target("other"), false),
+        ("istio.io/gateway", "a.test", "AuthPolicy", target("door"), false),
     ] {
         let accepted = json!({"conditions": [{"type": "Accepted", "status": "True"}]});
         let mut shop = shop()
@@ -267,7 +266,7 @@ fn a_guard_of_another_controller_is_missed_on_a_gateway_of_ours() {
                 json!({"spec": {"gatewayClassName": "c"}, "status": accepted}),
             );
         let policy = json!({"metadata": {"namespace": "shop", "name": "login"}, "spec": spec});
-        shop.0.evidence.attachments = Attachment::all_of("AuthorizationPolicy", &policy);
-        mentions(&shop, "ignores the AuthorizationPolicy login", is_told);
+        shop.0.evidence.policies.extend(http_ports::Policy::from_object(group, kind, &policy));
+        mentions(&shop, &format!("ignores the {kind} login"), is_told);
     }
 }

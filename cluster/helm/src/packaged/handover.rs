@@ -40,7 +40,7 @@ impl Handover<'_> {
         );
         self.mark(SERVICES).await?;
         tokio::time::sleep(ADDRESS_PAUSE).await;
-        // A Traefik that is held back gets no address, and `coracle status` tells why.
+        // A Traefik that is held back may get no address, and `coracle status` tells why.
         let is_held = self.list(CLASSES).await?.iter().any(|class| {
             let decided = entry(class, "metadata.annotations", ANNOTATION);
             matches!(Owner::from_annotation(decided), Owner::Held(_))

@@ -283,6 +283,7 @@ impl Services {
                 status_addresses: self.options.ingress_status_address.clone(),
                 intake: self.options.intake.config(&self.runtime_dir),
                 own_flags: self.own_flags.clone(),
+                has_balancer_on_nodes: self.options.load_balancer_on_nodes,
             };
             super::ingress_metrics::start(tasks, exposure, &cluster.board, &config);
             (config, tokio::sync::watch::Sender::new(ports.sockets))
@@ -294,7 +295,6 @@ impl Services {
             let server = proxy::ports::Server {
                 node: cluster.name.clone(),
                 proxy: edge.as_ref().map(|(config, _)| config.clone()),
-                has_balancer_on_nodes: self.options.load_balancer_on_nodes,
             };
             let admin = (cluster.connector)(Identity::new(
                 PORTS_USER,

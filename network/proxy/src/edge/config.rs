@@ -36,6 +36,9 @@ pub struct Config {
     /// The flags of the server that only this proxy carries out, apart from those of Gateways.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own_flags: Vec<String>,
+    /// True if the server gives load balancers the nodes' addresses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_balancer_on_nodes: bool,
 }
 
 /// A port that the node has open.

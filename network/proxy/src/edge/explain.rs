@@ -166,6 +166,7 @@ async fn config_of_node(
         gateway_classes: Vec::new(),
         intake: Default::default(),
         own_flags: Vec::new(),
+        has_balancer_on_nodes: false,
     }))
 }
 

@@ -17,7 +17,7 @@ use super::config::HTTP;
 use super::forward::{Call, Forwarder, Order};
 use super::table::Table;
 use super::visit::{Door, Visit};
-use crate::gateway::hosts::entries;
+use crate::gateway::hosts::covering;
 use crate::ingress::classes::is_packaged;
 use crate::load_balancer::kept::kept_sockets;
 use crate::objects::namespace;
@@ -73,18 +73,23 @@ impl Table {
             |all: &BTreeSet<String>| wildcard(host).is_some_and(|name| all.contains(&name));
         let routes = self.ingresses.as_ref().map(|all| &all.routes);
         let listener = self.ports.get(door).and_then(|port| port.listener(host));
-        let is_ours = if *door == Door::Node(HTTP) && secure_hosts.contains(host) {
+        let has_host = routes.is_some_and(|routes| routes.has_host(host))
+            || listener
+                .is_some_and(|it| it.sites.contains_key(host) || it.streams.contains_key(host));
+        let is_secure = secure_hosts.contains(host) || !has_host && has_wildcard(secure_hosts);
+        let is_ours = if *door == Door::Node(HTTP) && is_secure {
             false
         } else if hosts.contains(host) {
-            routes.is_some_and(|routes| routes.has_host(host))
-                || listener
-                    .is_some_and(|it| it.sites.contains_key(host) || it.streams.contains_key(host))
+            has_host
         } else {
-            routes.is_some_and(|routes| {
-                routes.names(host) || routes.has_rule_for_all() && !has_wildcard(hosts)
-            }) || listener.is_some_and(|it| {
-                entries(&it.sites, host).next().is_some() || it.stream(host).is_some()
-            })
+            let is_free = !has_wildcard(hosts);
+            routes.is_some_and(|routes| routes.names(host) || is_free && routes.has_rule_for_all())
+                || listener.is_some_and(|it| {
+                    // The empty key is that of a route for all hosts of its listener.
+                    let counts = |key: &&str| is_free || !key.is_empty() || !it.host.is_empty();
+                    let mut keys = covering(host).filter(counts);
+                    keys.any(|key| it.sites.contains_key(key) || it.streams.contains_key(key))
+                })
         };
         (!is_ours).then_some(backend)
     }
@@ -108,4 +113,44 @@ pub async fn serve(
     // Traefik has its own limits.
     (order.timeouts.send, order.timeouts.read) = (base::time::FOREVER, base::time::FOREVER);
     forwarder.forward(call, order).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gateway::build_test::{WEB, World};
+    use crate::gateway::ports::Port;
+
+    /// It stands for Traefik.
+    fn any_backend(port: &Port) -> Arc<Backend> {
+        let request = http::Request::get("http://own.test/").body(()).unwrap();
+        let asked = proxy_http::asked::Asked::of(&request, "http").unwrap();
+        let found = port.listener("own.test").unwrap().find(&asked, &request.into_parts().0);
+        found.unwrap().unwrap().rule.targets[0].reach.as_ref().unwrap().backend.clone()
+    }
+
+    #[test]
+    fn wildcards_of_traefik_come_before_our_routes_for_all_hosts() {
+        let rules = "rules: [{backendRefs: [{name: a, port: 80}]}]";
+        let world = World::of(&[
+            WEB,
+            &format!("HTTPRoute ns/all {{{rules}}}"),
+            &format!("HTTPRoute ns/own {{hostnames: [own.wide.test, own.secure.test], {rules}}}"),
+        ]);
+        let (mut table, door) = (world.build().table, Door::Node(HTTP));
+        table.passage = Passage {
+            backends: HashMap::from([(door.clone(), any_backend(&table.ports[&door]))]),
+            hosts: BTreeSet::from(["*.wide.test".to_owned()]),
+            secure_hosts: BTreeSet::from(["*.secure.test".to_owned()]),
+        };
+        for (host, is_for_traefik) in [
+            ("a.test", false),
+            ("a.wide.test", true),
+            ("own.wide.test", false),
+            ("a.secure.test", true),
+            ("own.secure.test", false),
+        ] {
+            assert_eq!(table.traefik_for(&door, host).is_some(), is_for_traefik, "{host}");
+        }
+    }
 }

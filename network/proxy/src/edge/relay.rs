@@ -17,7 +17,7 @@ use super::visit::{Door, Visit};
 use crate::gateway::grants::{Need, withdrawal};
 use crate::gateway::ports::Listener;
 use crate::gateway::rules::Rule as GatewayRule;
-use crate::gateway::serve::NO_BACKEND;
+use crate::gateway::serve::{CLOSED, NO_BACKEND};
 use crate::ingress::routes::Rule as IngressRule;
 use crate::ingress::serve::NOT_ALLOWED;
 use crate::policy::Connection;
@@ -88,6 +88,9 @@ impl Relayed {
     ) -> Result<(), Refusal> {
         let (kind, route) = &rule.route;
         self.record.set_route(kind.name(), route);
+        if rule.closure.is_some() {
+            return Err(CLOSED);
+        }
         let reach =
             rule.choose().and_then(|target| target.reach.as_ref().ok()).ok_or(NO_BACKEND)?;
         needs.extend_from_slice(&reach.needs);

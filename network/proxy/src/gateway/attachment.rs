@@ -12,6 +12,7 @@ use super::caches::Kind;
 use super::conditions::{Condition, Flaw, flaw, settle};
 use super::front::Assembly;
 use super::grants::Referrer;
+use super::guards;
 use super::hosts::{self, overlap};
 use super::listeners::Draft;
 use super::policies::Policies;
@@ -40,8 +41,8 @@ struct Candidate<'a> {
     kind: Kind,
     route: &'a Route,
     expressions: &'a Expressions,
-    /// By the assembly if that has a certificate for backends, and by whether the bytes are opaque.
-    compiled: HashMap<(Option<usize>, bool), Rc<Compiled>>,
+    /// By the assembly if that has a certificate for backends, by whether the bytes are opaque, and by the guard.
+    compiled: HashMap<(Option<usize>, bool, Option<String>), Rc<Compiled>>,
     /// Several references may name one listener.
     joined: HashSet<[usize; 3]>,
 }
@@ -114,15 +115,22 @@ impl<'a> Attacher<'a> {
             let draft = &self.assemblies[at].owners[owner].listeners[listener];
             let (hosts, is_opaque) =
                 (hosts_at(candidate.route, draft), matches!(draft.served.mode, Mode::Passthrough));
+            let guard = guards::closure(
+                context.objects,
+                (&self.assemblies[at], owner),
+                draft.spec,
+                (candidate.kind, candidate.route),
+            );
             joins.push((
                 [at, owner, listener],
                 hosts,
-                self.compile(context, candidate, (at, is_opaque)),
+                self.compile(context, candidate, (at, is_opaque), guard),
             ));
         }
-        let compiled = match joins.first() {
+        // A guard may close it at only one of the listeners.
+        let compiled = match joins.iter().find(|(.., it)| it.dropped.is_some()).or(joins.first()) {
             Some((.., compiled)) => compiled.clone(),
-            None => self.compile(context, candidate, (at, candidate.kind == Kind::Tls)),
+            None => self.compile(context, candidate, (at, candidate.kind == Kind::Tls), None),
         };
         joins.retain(|(place, ..)| !candidate.joined.contains(place));
         let cost: usize = joins.iter().map(|(_, hosts, it)| hosts.len() * it.matches.len()).sum();
@@ -168,6 +176,7 @@ impl<'a> Attacher<'a> {
         context: &mut Context<'_, '_>,
         Candidate { kind, route, expressions, compiled, .. }: &mut Candidate<'a>,
         (at, is_opaque): (usize, bool),
+        guard: Option<String>,
     ) -> Rc<Compiled> {
         let assembly = &self.assemblies[at];
         let new = || {
@@ -180,11 +189,11 @@ impl<'a> Attacher<'a> {
                 is_opaque,
                 unresolved: None,
             };
-            Rc::new(compile(resolver, route, expressions))
+            Rc::new(compile(resolver, route, expressions, guard.as_deref()))
         };
         let has_identity = !matches!(assembly.identity, Ok(None));
-        let compiled =
-            compiled.entry((has_identity.then_some(at), is_opaque)).or_insert_with(new).clone();
+        let key = (has_identity.then_some(at), is_opaque, guard.clone());
+        let compiled = compiled.entry(key).or_insert_with(new).clone();
         let gateway = ObjectKey::of(&**assembly.gateway);
         compiled.services.iter().for_each(|service| self.policies.note_use(&gateway, service));
         compiled

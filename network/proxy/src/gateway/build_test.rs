@@ -91,7 +91,11 @@ impl World {
             [Kind::Class, Kind::Gateway, Kind::Set, Kind::Policy].into_iter().chain(Kind::ROUTES);
         let routes =
             |kind: Kind| self.shared(kind.name()).into_iter().map(move |route| (kind, route));
+        let guards = |kind: &'static http_ports::GuardKind| {
+            self.all(kind.kind).into_iter().filter_map(move |object| caches::guard(kind, &object))
+        };
         let gateways = caches::Objects {
+            guards: http_ports::GUARD_KINDS.iter().flat_map(guards).collect(),
             resources: kinds.map(|kind| (kind, kind.resource("v1"))).collect(),
             classes: self.shared("GatewayClass"),
             further_classes: vec!["eg".to_owned()],
@@ -209,6 +213,7 @@ fn config(server: &str) -> Config {
         has_ingresses: true,
         has_gateways: true,
         own_flags: Vec::new(),
+        has_balancer_on_nodes: false,
         node: server.to_owned(),
         address: [192, 0, 2, number].into(),
         server_address: [192, 0, 2, number].into(),
@@ -597,4 +602,47 @@ fn a_closed_call_keeps_its_rank_although_its_expression_is_refused() {
     let built = World::of(&[WEB, &format!("GRPCRoute ns/r {{rules: [{{}}, {guard}]}}")]).build();
     assert_eq!(taker(&built, Door::Node(80), "POST h/p.S/Put content-type:application/grpc"), "r1");
     assert_eq!(taker(&built, Door::Node(80), "GET h/"), "404");
+}
+
+#[test]
+fn a_guard_of_another_controller_closes_just_the_routes_behind_it() {
+    let on_gateway = "targetRefs: [{kind: Gateway, name: web}]";
+    let on_route = "targetRef: {kind: HTTPRoute, name: b}";
+    let for_a = "action: CUSTOM, rules: [{to: [{operation: {hosts: [a.test]}}]}]";
+    for (policy, expected) in [
+        (format!("AuthorizationPolicy ns/p {{{on_gateway}}}"), [true, true]),
+        (format!("AuthorizationPolicy ns/p {{{on_gateway}, {for_a}}}"), [true, false]),
+        (format!("AuthorizationPolicy other/p {{{on_gateway}}}"), [false, false]),
+        (format!("SecurityPolicy ns/p {{{on_route}, oidc: {{}}}}"), [false, true]),
+        (format!("SecurityPolicy ns/p {{{on_route}, cors: {{}}}}"), [false, false]),
+    ] {
+        let mut world = World::of(&[
+            WEB,
+            "HTTPRoute ns/a {hostnames: [a.test], rules: [{backendRefs: [{name: a, port: 80}]}]}",
+            "HTTPRoute ns/b {hostnames: [b.test], rules: [{backendRefs: [{name: b, port: 80}]}]}",
+            "HTTPRoute ns/moved {rules: [{filters: [{type: RequestRedirect, requestRedirect: {scheme: https}}]}]}",
+            &policy,
+        ]);
+        world.settle("one");
+        let status = |route: &str| &world.get("HTTPRoute", route)["status"]["parents"][0];
+        for (route, is_closed) in ["a", "b"].into_iter().zip(expected) {
+            let is_told = status(route).to_string().contains("Policy ns/p, which guards");
+            assert_eq!(is_told, is_closed, "{policy} {route}");
+            let request = format!("GET {route}.test/");
+            assert_eq!(taker(&world.build(), Door::Node(80), &request), format!("{route}0"));
+        }
+        assert_eq!(flaws(status("moved")), "", "{policy}");
+    }
+}
+
+#[test]
+fn plugins_close_a_route_only_at_a_gateway_for_kong() {
+    for (class, expected) in [("kong", "Accepted=UnsupportedValue"), ("coracle", "")] {
+        let mut world = World::of(&["GatewayClass /kong {controllerName: coracle.io/gateway}"]);
+        world.add(WEB)["spec"]["gatewayClassName"] = json!(class);
+        let route = world.add("HTTPRoute ns/r {rules: [{backendRefs: [{name: a, port: 80}]}]}");
+        route["metadata"]["annotations"] = json!({"konghq.com/plugins": "login"});
+        world.settle("one");
+        assert_eq!(flaws(&world.get("HTTPRoute", "r")["status"]["parents"][0]), expected);
+    }
 }

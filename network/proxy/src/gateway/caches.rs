@@ -1,4 +1,4 @@
-//! The caches of Gateway API's kinds, which come and go with their definitions.
+//! The caches of Gateway API's kinds and of other controllers' guards, which come and go with their definitions.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Debug;
@@ -9,14 +9,16 @@ use base::order::{CollectOrdered, Order};
 use client::cache::Config as Selectors;
 use client::light::{ConfigMap, Namespace, Node};
 use client::{Cache, Decode, Delta, ObjectKey};
+use http_ports::{Effect, GUARD_KINDS, GuardKind};
 use kube::core::{ApiResource, GroupVersionKind};
 use kube::{Api, Resource};
+use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::GROUP;
 use super::grants::{Grants, Referrer};
-use super::views::{Class, Definition, Gateway, Grant, Policy, Route};
+use super::views::{Class, Definition, Gateway, Grant, Guard, Policy, Route};
 use crate::edge::named::Named;
 use crate::objects::{self, age, by_age, namespace};
 
@@ -84,6 +86,8 @@ pub struct Objects {
     pub sets: Vec<Arc<Gateway>>,
     pub routes: Vec<(Kind, Arc<Route>)>,
     pub policies: Vec<Arc<Policy>>,
+    /// The policies of other controllers that keep clients out.
+    pub guards: Vec<http_ports::Policy>,
     pub grants: Grants,
     pub namespaces: Cache<Namespace>,
     pub nodes: Cache<Node>,
@@ -91,11 +95,11 @@ pub struct Objects {
     pub config_maps: HashMap<ObjectKey, Arc<ConfigMap>>,
 }
 
-struct Defined<K> {
-    kind: Kind,
+struct Defined<K, Name = Kind> {
+    kind: Name,
     cache: Cache<K>,
     /// The version that is watched.
-    feed: Option<(&'static str, DropGuard)>,
+    feed: Option<(String, DropGuard)>,
 }
 
 pub struct Caches {
@@ -106,6 +110,7 @@ pub struct Caches {
     routes: [Defined<Route>; 4],
     grants: Defined<Grant>,
     policies: Defined<Policy>,
+    guards: Vec<Defined<Guard, &'static GuardKind>>,
     namespaces: Cache<Namespace>,
     nodes: Cache<Node>,
     config_maps: Named<ConfigMap>,
@@ -122,24 +127,40 @@ struct Feeds {
     stop: CancellationToken,
 }
 
-impl<K: Resource + Send + Sync + 'static> Defined<K> {
-    fn new(kind: Kind) -> Self {
+impl<K: Resource + Send + Sync + 'static, Name> Defined<K, Name> {
+    fn new(kind: Name) -> Self {
         Self { kind, cache: Cache::of([]), feed: None }
     }
 
-    fn version(&self) -> Option<&'static str> {
-        self.feed.as_ref().map(|(version, _)| *version)
+    fn version(&self) -> Option<&str> {
+        self.feed.as_ref().map(|(version, _)| version.as_str())
     }
 }
 
 impl Feeds {
+    fn established(&self, name: &str) -> Option<Arc<Definition>> {
+        self.definitions.find("", name).filter(|definition| {
+            let mut conditions = definition.status.conditions.iter().flatten();
+            conditions.any(|it| &*it.type_ == "Established" && it.is_true())
+        })
+    }
+
     fn version(&self, kind: Kind) -> Option<&'static str> {
-        let definition = self.definitions.find("", &kind.definition())?;
-        let mut conditions = definition.status.conditions.iter().flatten();
-        conditions.find(|it| &*it.type_ == "Established" && it.is_true())?;
+        let definition = self.established(&kind.definition())?;
         let is_served =
             |name: &&str| definition.spec.versions.iter().any(|it| it.served && *it.name == **name);
         VERSIONS.into_iter().find(is_served)
+    }
+
+    /// The stored version comes first, because the webhook for a conversion may be missing with its controller.
+    fn guard_resource(
+        &self,
+        GuardKind { group, kind, plural, .. }: &GuardKind,
+    ) -> Option<ApiResource> {
+        let definition = self.established(&format!("{plural}.{group}"))?;
+        let served = definition.spec.versions.iter().filter(|it| it.served);
+        let kind = GroupVersionKind::gvk(group, &served.max_by_key(|it| it.storage)?.name, kind);
+        Some(ApiResource::from_gvk_with_plural(&kind, plural))
     }
 
     /// Follows the definition of a kind. `None` if the cache is not filled yet.
@@ -147,23 +168,44 @@ impl Feeds {
     where
         K: Resource<DynamicType = ApiResource> + Clone + Debug + Decode + Send + Sync + 'static,
     {
-        let (kind, version) = (defined.kind, self.version(defined.kind));
-        let is_new = version != defined.version();
+        let kind = defined.kind;
+        let resource = self.version(kind).map(|version| kind.resource(version));
+        objects.resources.extend(resource.clone().map(|resource| (kind, resource)));
+        self.feed(defined, resource).await
+    }
+
+    /// `resource` is `None` while the kind is not defined.
+    async fn feed<K, Name>(
+        &self,
+        defined: &mut Defined<K, Name>,
+        resource: Option<ApiResource>,
+    ) -> Option<()>
+    where
+        K: Resource<DynamicType = ApiResource> + Clone + Debug + Decode + Send + Sync + 'static,
+    {
+        let is_new = resource.as_ref().map(|it| it.version.as_str()) != defined.version();
         if is_new {
-            *defined = Defined::new(kind);
+            defined.cache = Cache::of([]);
+            defined.feed = None;
         }
-        let Some(version) = version else { return Some(()) };
-        let resource = objects.resources.entry(kind).or_insert(kind.resource(version));
+        let Some(resource) = resource else { return Some(()) };
         if is_new {
             let (api, stop) =
-                (Api::all_with(self.client.clone(), resource), self.stop.child_token());
+                (Api::all_with(self.client.clone(), &resource), self.stop.child_token());
             defined.cache =
                 objects::waking(Cache::start(api, Selectors::default(), stop.clone()), &self.wake);
-            defined.feed = Some((version, stop.drop_guard()));
+            defined.feed = Some((resource.version, stop.drop_guard()));
             tokio::time::timeout(SYNC_TIMEOUT, defined.cache.synced()).await.ok()?;
         }
         defined.cache.is_synced().then_some(())
     }
+}
+
+/// `None` for a policy that keeps nobody out.
+pub fn guard(kind: &GuardKind, object: &Guard) -> Option<http_ports::Policy> {
+    let object = json!({"metadata": object.metadata, "spec": object.spec});
+    http_ports::Policy::from_object(kind.group, kind.kind, &object)
+        .filter(|policy| policy.effect == Effect::Guard)
 }
 
 impl Caches {
@@ -198,6 +240,7 @@ impl Caches {
             routes: Kind::ROUTES.map(Defined::new),
             grants: Defined::new(Kind::Grant),
             policies: Defined::new(Kind::Policy),
+            guards: GUARD_KINDS.iter().map(Defined::new).collect(),
             namespaces: objects::watch(client, Selectors::default(), wake, stop),
             nodes,
             config_maps: Named::default(),
@@ -222,18 +265,28 @@ impl Caches {
 
     async fn read_all(&mut self) -> Option<Objects> {
         let patience = if self.is_behind { Duration::ZERO } else { SYNC_TIMEOUT };
-        let Self { feeds, classes, gateways, routes, grants, policies, namespaces, nodes, .. } =
-            self;
+        let Self {
+            feeds,
+            classes,
+            gateways,
+            routes,
+            grants,
+            policies,
+            guards,
+            namespaces,
+            nodes,
+            ..
+        } = self;
         let synced =
             async { tokio::join!(feeds.definitions.synced(), namespaces.synced(), nodes.synced()) };
         tokio::time::timeout(patience, synced).await.ok()?;
         let mut all =
             Objects { namespaces: namespaces.clone(), nodes: nodes.clone(), ..Objects::default() };
         all.further_classes.clone_from(&self.further_classes);
-        let former = grants.version();
+        let former = grants.version().map(str::to_owned);
         let has_grants = feeds.follow(grants, &mut all).await;
         all.grants = Grants(grants.cache.clone());
-        if grants.version() != former {
+        if grants.version() != former.as_deref() {
             self.current_grants.send_replace(all.grants.clone());
             let current = self.current_grants.clone();
             grants.cache.on_change(move |_| current.send_modify(|_| {}));
@@ -254,6 +307,12 @@ impl Caches {
         };
         all.routes = routes.iter().flat_map(with_kind).collect();
         all.routes.order_by(|(_, one), (_, other)| age(&**one).cmp(&age(&**other)));
+        // After the routes, so that a guard which was created before a route is hardly ever seen later.
+        for defined in guards {
+            let kind = defined.kind;
+            feeds.feed(defined, feeds.guard_resource(kind)).await?;
+            all.guards.extend(by_age(&defined.cache).iter().filter_map(|it| guard(kind, it)));
+        }
         all.config_maps =
             self.config_maps.follow(&feeds.client, all.named_config_maps(), &feeds.wake).await;
         Some(all)

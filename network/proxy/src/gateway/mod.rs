@@ -7,7 +7,7 @@
 //! ```
 //!
 //! All that `build` calls is pure. A reference into another namespace needs one of the `grants`, and a backend may
-//! have one of the `policies` for TLS.
+//! have one of the `policies` for TLS. A route behind one of other controllers' `guards` is closed.
 
 mod addresses;
 mod attachment;
@@ -28,6 +28,7 @@ mod features;
 pub mod filters;
 pub mod front;
 pub mod grants;
+mod guards;
 pub mod hosts;
 mod listeners;
 pub mod matches;

@@ -71,10 +71,12 @@ impl Rule {
     }
 }
 
+/// `guard` is the reason to close each rule that has a backend. A redirect gives nothing away.
 pub fn compile(
     mut resolver: Resolver<'_, '_, '_>,
     route: &Route,
     expressions: &Expressions,
+    guard: Option<&str>,
 ) -> Compiled {
     let (kind, mut all) = (resolver.from.kind, Compiled::default());
     // The API's default, for definitions that do not fill it in.
@@ -85,7 +87,11 @@ pub fn compile(
         &*route.spec.rules
     };
     for (index, view) in rules.iter().enumerate() {
-        let rule = Arc::new(rule(&mut resolver, (kind, ObjectKey::of(route)), index, view));
+        let mut rule = rule(&mut resolver, (kind, ObjectKey::of(route)), index, view);
+        if let Some(guard) = guard.filter(|_| !view.backend_refs.is_empty()) {
+            rule.closure = Some(guard.into());
+        }
+        let rule = Arc::new(rule);
         let mut note_drop = |cause: &str| {
             // The API demands these first words.
             all.dropped.get_or_insert_with(|| {

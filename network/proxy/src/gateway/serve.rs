@@ -25,7 +25,7 @@ use crate::edge::visit::Door;
 use crate::edge::{HTTP, HTTPS, NodePort};
 use crate::load_balancer::SUBSTITUTE_OFFSETS;
 
-const CLOSED: Refusal = (
+pub const CLOSED: Refusal = (
     StatusCode::INTERNAL_SERVER_ERROR,
     "the rule asks for what is not served; see the route's status\n",
 );
@@ -33,6 +33,7 @@ pub const NO_BACKEND: Refusal =
     (StatusCode::INTERNAL_SERVER_ERROR, "the rule has no usable backend; see the route's status\n");
 /// RFC 9440.
 const CLIENT_CERT: &str = "client-cert";
+/// Time for a request to a mirror, which then misses it.
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Running requests to all mirrors. Further ones are not sent.

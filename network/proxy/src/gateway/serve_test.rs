@@ -228,3 +228,22 @@ async fn the_server_of_a_tcp_route_may_speak_first() {
     back.accept().await.unwrap().0.write_all(b"2").await.unwrap();
     assert_eq!(client.read_u8().await.unwrap(), b'2');
 }
+
+#[tokio::test]
+async fn nothing_reaches_a_backend_behind_the_guard_of_another_controller() {
+    let guard = "AuthorizationPolicy ns/p {targetRefs: [{kind: Gateway, name: web}]}";
+    let mut world = World::of(&[WEB, TO_A, guard]);
+    let _back = backend(&mut world, "ns/a").await;
+    let proxy = Proxied::start(world, 80).await;
+    assert!(head(&mut proxy.send(GET).await).await.starts_with("HTTP/1.1 500"));
+
+    let gateway = "Gateway ns/web {listeners: [{name: l, port: 25, protocol: TCP}]}";
+    let mut world = World::of(&[gateway, &TO_A.replace("HTTP", "TCP"), guard]);
+    let back = backend(&mut world, "ns/a").await;
+    let proxy = Proxied::start(world, 25).await;
+    let mut client = proxy.send("").await;
+    tokio::select! {
+        read = client.read_u8() => assert!(read.is_err()),
+        _ = back.accept() => panic!("the connection was passed on"),
+    }
+}

@@ -33,6 +33,8 @@ pub type Gateway = Object<GatewaySpec, GatewayStatus>;
 pub type Route = Object<RouteSpec, RouteStatus>;
 pub type Grant = Object<GrantSpec, IgnoredAny>;
 pub type Policy = Object<PolicySpec, PolicyStatus>;
+/// Of one of other controllers' kinds.
+pub type Guard = Object<serde_json::Value, IgnoredAny>;
 pub type Definition = Object<DefinitionSpec, DefinitionStatus>;
 
 impl<Spec, Status> client::Decode for Object<Spec, Status>
@@ -126,6 +128,7 @@ read! {
     pub struct DefinedVersion {
         pub name: Text,
         pub served: bool,
+        pub storage: bool,
     }
 
     pub struct DefinitionStatus {

@@ -215,12 +215,14 @@ fn assign(
         let ports = Vec::from_iter(ports.filter_map(|one| {
             Some((one.protocol.as_deref().unwrap_or("TCP"), port_number(one.port)?))
         }));
+        // A Traefik that is held back gets an address only for the sake of its other ports, such as 53.
+        let has_other_port = ports.iter().any(|port| user_of(*port, reserved) != Some(INGRESS));
+        let is_held = matches!(owner, Owner::Held(_)) && !has_other_port;
         // The Service's rules come before the listeners of the built-in Ingress. No tenant may take those.
         let is_yielded = |user: &str, port: u16| {
             let is_free =
                 || owner.is_traefik() && services.iter().any(|one| leaves_free(one, port));
-            user == INGRESS
-                && (replaces_ingress(service) && !matches!(owner, Owner::Held(_)) || is_free())
+            user == INGRESS && (replaces_ingress(service) && !is_held || is_free())
         };
         if let Some((port, user)) = ports.iter().find_map(|port| {
             Some((port.1, user_of(*port, reserved).filter(|user| !is_yielded(user, port.1))?))
@@ -396,6 +398,22 @@ mod tests {
             );
             let left = left_to_proxy(&traefik, &assigned[0], &nodes, &reserved, &owner);
             assert_eq!(format!("{left:?}"), expected);
+        }
+    }
+
+    #[test]
+    fn a_traefik_that_is_held_back_keeps_its_other_ports() {
+        let owner = Owner::Held(Default::default());
+        let nodes = [node(1, json!({CONTROL_PLANE: "true"}), "True")];
+        let reserved = [(80, INGRESS), (443, INGRESS)];
+        for (second_port, expected) in [(53, "[10.0.0.1] [10.0.0.1:80]"), (443, "[] []")] {
+            let services: [Arc<Service>; 1] = [Arc::new(of(json!({
+                "metadata": {"namespace": "kube-system", "labels": {REPLACES: "true"}},
+                "spec": {"ports": [{"port": 80}, {"port": second_port}], "ipFamilies": ["IPv4"]},
+            })))];
+            let (assigned, _) = assign(&services, &nodes, &|_| Vec::new(), &reserved, &owner);
+            let left = left_to_proxy(&services[0], &assigned[0], &nodes, &reserved, &owner);
+            assert_eq!(format!("{:?} {left:?}", assigned[0]), expected);
         }
     }
 

@@ -33,13 +33,12 @@ pub struct Facts {
     /// Traefik's Services and pods.
     pub services: Vec<Arc<Service>>,
     pub pods: Vec<Arc<Pod>>,
-    /// The names of the options of those pods, in lower case.
+    /// The names of the options in its Deployment or DaemonSet, in lower case.
     pub options: BTreeSet<String>,
     /// Its IngressRoutes and IngressRouteTCPs.
     pub routes: Vec<Arc<DynamicObject>>,
     /// Its TLSStores and TLSOptions, each with its kind.
     pub tls: Vec<(&'static str, Arc<DynamicObject>)>,
-    pub has_balancer_on_nodes: bool,
     /// True if the built-in proxy has the ports to itself at present.
     pub is_built_in_alone: bool,
 }
@@ -52,13 +51,18 @@ pub fn decide(facts: &Facts) -> Owner {
     let has_gateways = facts.proxies.iter().any(|proxy| proxy.has_gateways);
     let mut settings = flags.clone();
     settings.extend(has_gateways.then(|| "--gateway".to_owned()));
-    let ours = facts.built_in_ingresses(!flags.is_empty() && !facts.guards_all_routes());
+    let guards_all_routes = facts.guards_all_routes();
+    let ours = facts.built_in_ingresses(!flags.is_empty() && !guards_all_routes);
     let need = match ours.first() {
         _ if !settings.is_empty() => settings.join(", "),
         Some(ingress) => format!("the Ingress {}", ObjectKey::of(*ingress)),
         None => return Owner::Traefik { conflict: None },
     };
-    let conflict = |obstacle: &str| Conflict { need: need.clone(), obstacle: obstacle.to_owned() };
+    let conflict = |obstacle: &str| Conflict {
+        need: need.clone(),
+        obstacle: obstacle.to_owned(),
+        guards_all_routes,
+    };
     // The rules of a host port come before any listener.
     if facts.pods.iter().any(|pod| !pod.spec.host_network && has_host_port(pod)) {
         return Owner::Traefik { conflict: Some(conflict("hostPort")) };
@@ -80,8 +84,10 @@ impl Facts {
             let mut all = self.proxies.iter().flat_map(|proxy| &proxy.ports);
             is_http(port) && all.any(|own| i32::from(own.bound) == port)
         };
+        // One server's balancer gives addresses to the whole cluster.
+        let has_balancer = self.proxies.iter().any(|proxy| proxy.has_balancer_on_nodes);
         self.services.iter().filter(move |service| {
-            self.has_balancer_on_nodes
+            has_balancer
                 && &*service.spec.type_ == "LoadBalancer"
                 && service.spec.load_balancer_class.is_none()
                 && service.spec.ports.iter().any(|port| is_bound(port.port))
@@ -159,8 +165,10 @@ impl Facts {
 
         let is_in_front = self.balancers().next().is_some();
         let mut defaults = self.wide_guards(&left);
-        let has_rule_for_all =
-            |one: &&Ingress| one.spec.rules.iter().any(|rule| rule.host.is_empty());
+        let has_rule_for_all = |one: &&Ingress| {
+            one.spec.default_backend.is_some()
+                || one.spec.rules.iter().any(|rule| rule.host.is_empty())
+        };
         let hides_guards = !defaults.is_empty() && ours.iter().any(has_rule_for_all);
         let both = ours.iter().flat_map(|one| hosts(one)).filter(|host| of_traefik.contains(*host));
         let contested = both.chain(hides_guards.then_some("all hosts")).filter(|_| is_in_front);

@@ -15,7 +15,7 @@ fn cluster(flags: &[&str], service: Value) -> Facts {
         "has_ingresses": true, "has_gateways": false, "node": "one", "address": "192.0.2.1",
         "server_address": "192.0.2.1", "bridge_address": "10.42.0.1", "has_pool": false,
         "ports": [{"usual": 80, "bound": 80}],
-        "own_flags": flags,
+        "own_flags": flags, "has_balancer_on_nodes": true,
     });
     let metadata = json!({"name": "traefik", "labels": {REPLACES: "true"}});
     let mut spec = json!({"type": "LoadBalancer", "ports": [{"port": 80}]});
@@ -26,7 +26,6 @@ fn cluster(flags: &[&str], service: Value) -> Facts {
             json!({"metadata": metadata, "spec": {"controller": "traefik.io/a"}}),
         ))),
         services: vec![Arc::new(of(json!({"metadata": {}, "spec": spec})))],
-        has_balancer_on_nodes: true,
         ..Facts::default()
     }
 }
@@ -153,6 +152,9 @@ fn a_guard_for_hosts_that_it_does_not_name_is_reported() {
     assert!(
         found.contested.iter().eq(["all hosts"]) && found.defaults.iter().eq(["route n/admin"])
     );
+    let spec = json!({"ingressClassName": "nginx", "defaultBackend": {}});
+    facts.ingresses = vec![Arc::new(of(json!({"metadata": {}, "spec": spec})))];
+    assert!(sharing(&facts).contested.iter().eq(["all hosts"]));
 }
 
 #[test]
@@ -162,4 +164,27 @@ fn a_traefik_that_trusts_a_balancer_shares_no_port() {
     assert!(decide(&facts).problem().is_some_and(|problem| problem.contains("forwardedHeaders")));
     facts.proxies[0].ports[0].bound = 8080;
     assert!(!sharing(&facts).is_in_front);
+}
+
+#[test]
+fn servers_that_differ_in_their_balancer_come_to_one_decision() {
+    let mut facts = cluster(&["--acme"], json!({}));
+    let mut other = facts.proxies[0].clone();
+    other.has_balancer_on_nodes = false;
+    facts.proxies.push(other);
+    let of_one = sharing(&facts);
+    facts.proxies.reverse();
+    assert!(of_one.is_in_front && sharing(&facts) == of_one);
+    facts.proxies.pop();
+    assert!(!sharing(&facts).is_in_front);
+}
+
+#[test]
+fn a_traefik_that_is_held_back_leaves_no_ingress_without_its_guard() {
+    let mut facts = cluster(&["--acme"], json!({"externalTrafficPolicy": "Local"}));
+    add_ingress(&mut facts, "shop", Some("traefik"), "shop.test", json!({}));
+    assert!(decide(&facts).takes("n", "shop"));
+    facts.options.insert("--entrypoints.websecure.http.middlewares".to_owned());
+    let owner = decide(&facts);
+    assert!(matches!(owner, Owner::Held(_)) && !owner.takes("n", "shop"), "{owner:?}");
 }

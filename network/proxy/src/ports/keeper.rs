@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::decision::{Facts, decide};
-use super::traefik::Program;
+use super::traefik::options;
 use crate::edge::Config;
 use crate::edge::writes::Write;
 use crate::ingress::classes::{is_packaged, owner, traefik_class};
@@ -30,16 +30,17 @@ const PASS_PAUSE: Duration = Duration::from_millis(100);
 const WRITE_PAUSE: Duration = Duration::from_secs(1);
 /// Wait for Traefik's kinds, whose definitions may be missing.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+const TRAEFIK: (&str, &str) = ("traefik.io", "v1alpha1");
+const WORKLOADS: [&str; 2] = ["Deployment", "DaemonSet"];
 const ROUTES: [&str; 2] = ["IngressRoute", "IngressRouteTCP"];
 const TLS: [&str; 2] = ["TLSOption", "TLSStore"];
 
-/// The settings of this server.
+/// The settings of this server. A decision may use only those that the pod of its proxy shows to the other servers.
 #[derive(Clone)]
 pub struct Server {
     pub node: String,
     /// `None` if it runs no proxy.
     pub proxy: Option<Config>,
-    pub has_balancer_on_nodes: bool,
 }
 
 /// Runs until `stop`. It watches only IngressClasses while the cluster has no Traefik.
@@ -83,10 +84,15 @@ impl Keeper {
         let ingresses: Cache<Ingress> = watch(client, Selectors::default(), wake, &stop);
         let services: Cache<Service> = watch(client, of_system(), wake, &stop);
         let pods: Cache<Pod> = watch(client, of_system(), wake, &stop);
-        let programs: Cache<Program> = watch(client, of_system(), wake, &stop);
-        let routes = ROUTES.map(|kind| self.watch_kind(kind, &stop));
-        let tls = TLS.map(|kind| (kind, self.watch_kind(kind, &stop)));
-        tokio::join!(ingresses.synced(), services.synced(), pods.synced(), programs.synced());
+        let workloads =
+            WORKLOADS.map(|kind| self.watch_kind(("apps", "v1"), kind, of_system(), &stop));
+        let routes = ROUTES.map(|kind| self.watch_kind(TRAEFIK, kind, Selectors::default(), &stop));
+        let tls =
+            TLS.map(|kind| (kind, self.watch_kind(TRAEFIK, kind, Selectors::default(), &stop)));
+        tokio::join!(ingresses.synced(), services.synced(), pods.synced());
+        for cache in &workloads {
+            cache.synced().await;
+        }
         let synced = async {
             for cache in &routes {
                 cache.synced().await;
@@ -101,8 +107,8 @@ impl Keeper {
                 pods.list().iter().filter_map(|pod| Config::from_pod(pod)).collect();
             proxies.retain(|proxy| proxy.node != server.node);
             proxies.extend(server.proxy.clone());
-            let own = programs.list().into_iter().filter(|one| is_packaged(&**one));
-            let options = own.flat_map(|one| Vec::from_iter(one.options())).collect();
+            let own = workloads.iter().flat_map(Cache::list).filter(|one| is_packaged(&**one));
+            let options = own.flat_map(|one| options(&one.data)).collect();
             let mut facts = Facts {
                 proxies,
                 ingresses: by_age(&ingresses),
@@ -112,7 +118,6 @@ impl Keeper {
                 options,
                 routes: routes.iter().flat_map(Cache::list).collect(),
                 tls: Vec::new(),
-                has_balancer_on_nodes: server.has_balancer_on_nodes,
                 is_built_in_alone: matches!(owner(classes), Owner::BuiltIn | Owner::Held(_)),
             };
             for (kind, cache) in &tls {
@@ -130,15 +135,21 @@ impl Keeper {
         }
     }
 
-    fn watch_kind(&self, kind: &str, stop: &CancellationToken) -> Cache<DynamicObject> {
-        let kind = GroupVersionKind::gvk("traefik.io", "v1alpha1", kind);
+    fn watch_kind(
+        &self,
+        (group, version): (&str, &str),
+        kind: &str,
+        selectors: Selectors,
+        stop: &CancellationToken,
+    ) -> Cache<DynamicObject> {
+        let kind = GroupVersionKind::gvk(group, version, kind);
         let resource =
             ApiResource::from_gvk_with_plural(&kind, &format!("{}s", kind.kind.to_lowercase()));
         let prune = |object: &mut DynamicObject| {
             (object.metadata.managed_fields, object.metadata.annotations) = (None, None);
         };
         let api = Api::all_with(self.client.clone(), &resource);
-        waking(Cache::start_pruned(api, Selectors::default(), stop.clone(), prune), &self.wake)
+        waking(Cache::start_pruned(api, selectors, stop.clone(), prune), &self.wake)
     }
 
     async fn write(&self, class: &IngressClass, decided: &Owner) {
