@@ -5,6 +5,12 @@ use std::path::PathBuf;
 use crate::declaration::Declared;
 use crate::kinds::Directory;
 
+/// The value of `--skip-manifest` that stands for k3s's `disable: traefik`, and has the packaged Traefik removed.
+///
+/// A setting or a [`K3sPart`] of its own would keep 0.2.0 from starting after a rollback. The plain name would skip a
+/// user's own `traefik.yaml`.
+pub const PACKAGED_TRAEFIK: &str = "packaged:traefik";
+
 #[derive(Clone, Debug, Default, Declared)]
 pub struct K3sDirectory {
     /// k3s's directory: load the images in agent/images, and link a server's tokens in server [default with k3s's settings]

@@ -20,7 +20,7 @@ use run_process::supervisor::Stage;
 use serde_json::{Value, json};
 use settings::cluster::{Settings, gateway_definitions};
 use settings::cluster_file::k3s::places::CHARTS;
-use settings::k3s_host::{K3sPart, K3sServer};
+use settings::k3s_host::{K3sPart, K3sServer, PACKAGED_TRAEFIK};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -35,6 +35,7 @@ const PART: &str = "k3s-parts";
 const METRICS_PART: &str = "k3s-metrics-server";
 const COPIES: &str = "traefik-v2-kinds";
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
+const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
 /// Time after which a start goes on without Traefik's kinds.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// Of k3s's RuntimeClasses, those whose programs the built-in runtime finds.
@@ -54,6 +55,8 @@ pub struct Packaged {
     awaits_demand: bool,
     /// True with k3s's `disable: traefik`.
     is_disabled: bool,
+    /// True if nothing installs or uninstalls HelmCharts.
+    lacks_controller: bool,
     /// The registry of Traefik's image; empty for Docker Hub.
     registry: String,
 }
@@ -66,10 +69,12 @@ impl Packaged {
             && settings.services.ingress
             && settings.preload.helm_charts;
         let registry = settings.preload.system_registry.clone().unwrap_or_default();
-        let is_disabled = settings.preload.skip_manifest.iter().any(|name| name == TRAEFIK)
-            && !awaits_demand
-            && !k3s.has(K3sPart::Traefik);
-        Ok(Self { k3s, awaits_demand, is_disabled, registry })
+        let is_disabled =
+            settings.preload.skip_manifest.iter().any(|name| name == PACKAGED_TRAEFIK)
+                && !awaits_demand
+                && !k3s.has(K3sPart::Traefik);
+        let lacks_controller = settings.preload.no_helm_charts;
+        Ok(Self { k3s, awaits_demand, is_disabled, lacks_controller, registry })
     }
 
     /// True if a flag asks for a chart, which then needs the controller.
@@ -91,8 +96,8 @@ impl Packaged {
             let wants_traefik = self.awaits_demand || self.k3s.has(K3sPart::Traefik);
             let wants_metrics = self.k3s.has(K3sPart::MetricsServer);
             let note = match rest::optional::<Value>(&client, &path(NAMESPACE, TRAEFIK)).await {
-                Ok(Some(chart)) if is_packaged(&chart) && self.is_disabled => Some(REMOVED),
-                Ok(Some(chart)) if is_packaged(&chart) && !wants_traefik => Some(LEFT_OVER),
+                Ok(Some(chart)) if is_packaged_traefik(&chart) && self.is_disabled => Some(REMOVED),
+                Ok(Some(chart)) if is_packaged_traefik(&chart) && !wants_traefik => Some(LEFT_OVER),
                 Ok(None) if self.awaits_demand && !self.k3s.has(K3sPart::TraefikIfAvailable) => {
                     Some(BUILT_IN)
                 }
@@ -234,10 +239,19 @@ impl Installer {
     }
 
     /// The chart of its kinds stays, because their removal would delete the user's routes.
+    ///
+    /// The start waits for the end of the uninstallation. A manifest may have a HelmChart of the same name, which would
+    /// otherwise be applied to the one that is being deleted, and go with it.
     async fn remove_traefik(&self) -> kube::Result<()> {
         let path = path(NAMESPACE, TRAEFIK);
-        if self.get(&path).await?.is_some_and(|chart| is_packaged(&chart)) {
-            rest::delete(&self.client, &path, &json!({})).await?;
+        while let Some(chart) = self.get(&path).await?.filter(is_packaged_traefik) {
+            if text(&chart, "metadata.deletionTimestamp").is_empty() {
+                rest::delete(&self.client, &path, &json!({})).await?;
+            }
+            if self.packaged.lacks_controller {
+                break;
+            }
+            tokio::time::sleep(REMOVAL_PAUSE).await;
         }
         Ok(())
     }
@@ -429,4 +443,23 @@ async fn has_placeholders(client: &Client) -> bool {
 
 fn is_packaged(object: &Value) -> bool {
     entry(object, "metadata.annotations", PACKAGED).is_some()
+}
+
+/// False once a manifest has been applied over the chart, which keeps the annotation but replaces the values.
+fn is_packaged_traefik(chart: &Value) -> bool {
+    let values = text(chart, "spec.valuesContent");
+    is_packaged(chart) && [AWAITS, REPLACES].iter().any(|label| values.contains(label))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chart_with_the_values_of_the_user_is_not_removed() {
+        let mut chart = charts::traefik(None, AWAITS, "");
+        assert!(is_packaged_traefik(&chart));
+        chart["spec"]["valuesContent"] = "replicas: 2".into();
+        assert!(!is_packaged_traefik(&chart));
+    }
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use super::keys::Keys;
 use super::{CONFIG, DATA_DIR};
 use crate::cluster_file::Flags;
+use crate::k3s_host::PACKAGED_TRAEFIK;
 use crate::node::network::LOOPBACK_API_PORT;
 use crate::{Key, Record, Role, Values, key};
 
@@ -134,8 +135,7 @@ fn judge_disabled(keys: &Keys, flags: &mut Flags) {
     for name in keys.disabled() {
         let field = format!("{} {name}", keys.field("disable"));
         match name {
-            // The installer takes this as the order to remove the packaged one.
-            "traefik" => flags.add_own(&field, key!("skip-manifest"), name),
+            "traefik" => flags.add_own(&field, key!("skip-manifest"), PACKAGED_TRAEFIK),
             "servicelb" | "local-storage" | "metrics-server" | "runtimes" => {}
             "coredns" => flags.remarks.push(format!(
                 "{field}: the built-in DNS serves until your own server's Service kube-dns has a selector"

@@ -66,7 +66,7 @@ fn keys_become_settings() {
         ("etcd-expose-metrics: true", "--expose-store-metrics", "allow-from"),
         ("kubelet-arg: healthz-port=0", "--healthz-port=0", "--kubelet-arg"),
         ("disable: [flannel, traefik]", "--skip-manifest=flannel", "--ingress"),
-        ("disable: traefik", "--skip-manifest=traefik", "--ingress"),
+        ("disable: traefik", "--skip-manifest=packaged:traefik", "--ingress"),
         ("kubelet-arg: [max-pods=1, max-pods=2]", "--max-pods=2", "--max-pods=1"),
         (
             "kubelet-arg: [cloud-provider=external, node-ip=0.0.0.0]",
@@ -92,6 +92,20 @@ fn keys_become_settings() {
         all.contains(&"--node-labels=a=b".to_owned()) && !all.concat().contains("helm"),
         "{all:?}"
     );
+}
+
+#[test]
+fn disabling_traefik_skips_no_manifest_of_the_user() {
+    let folder = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(folder.path().join("traefik")).expect("made");
+    for name in ["traefik.yaml", "traefik/routes.yaml"] {
+        std::fs::write(folder.path().join(name), "").expect("written");
+    }
+    let mut resolved =
+        read(Role::Server, &[("config.yaml", "disable: traefik")], &[]).expect("valid");
+    let skipped = resolved.record.values.take(crate::key!("skip-manifest")).expect("the order");
+    let files = crate::manifests::files_of_folder(folder.path(), &skipped).expect("listed");
+    assert_eq!(files.len(), 2, "{files:?}");
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn is_skipped(add_on: &str, keys: &Keys, flags: &Flags) -> bool {
     defaults::directory(keys, flags).is_some_and(|directory| directory.join(file).exists())
 }
 
-/// A `traefik.yaml` of the user's own is applied as any manifest is, unless a setting skips that name.
+/// A `traefik.yaml` of the user's own is applied as any manifest is.
 pub(super) fn check_traefik_file(site: &Site, file: &Path, flags: &mut Flags) {
     if site.occasion == Occasion::Start && has_content(file) && crate::manifests::is_of_k3s(file) {
         flags.remarks.push(format!(

@@ -92,14 +92,6 @@ pub fn add(site: &Site, keys: &Keys, flags: &mut Flags) {
     }
     if flags.role == Role::Server {
         parts::add(site, keys, flags);
-        let hidden =
-            site.path("server/manifests/traefik.yaml").filter(|_| keys.disables("traefik"));
-        if let Some(file) = hidden.filter(|file| has_content(file)) {
-            flags.remarks.push(format!(
-                "{}: `disable: traefik` skips this name; give your own file another",
-                file.display()
-            ));
-        }
     }
 }
 
