@@ -6,7 +6,7 @@ use super::plan::numbers;
 use super::report::Release;
 
 /// A version, and what is lost by going back to any before it.
-const LIMITS: [(&str, &str); 9] = [
+const LIMITS: [(&str, &str); 12] = [
     ("0.2.0", "updates of objects over 1 KiB since the upgrade cannot be undone; deletions can"),
     ("0.2.0", "backups lack the files of volumes that a pathPattern has put on another disk"),
     (
@@ -25,6 +25,15 @@ const LIMITS: [(&str, &str); 9] = [
         "0.3.0",
         "a deleted volume in .coracle-private blocks its path until you remove the link there",
     ),
+    (
+        "0.3.0",
+        "a k3s.yaml that is new since the upgrade is not renewed until you delete it and restart",
+    ),
+    (
+        "0.3.0",
+        "k3s's Traefik has the ports 80 and 443 alone, without Gateways, --acme and nginx's annotations, guards included",
+    ),
+    ("0.3.0", "routes that another controller's guard has closed are served without it"),
 ];
 
 /// The note for hosts that move between the `earlier` releases and `later`. `None` if going back loses nothing.
@@ -57,5 +66,12 @@ mod tests {
             let hosts = earlier.map(|it| Release { coracle: it.into(), ..Release::default() });
             assert_eq!(note(hosts.iter(), later).is_some(), expected, "{earlier:?} {later}");
         }
+    }
+
+    #[test]
+    fn only_the_limits_of_the_crossed_versions_are_named() {
+        let host = Release { coracle: "0.2.0".into(), ..Release::default() };
+        let note = note(std::iter::once(&host), "0.3.0").unwrap();
+        assert!(note.contains("k3s.yaml") && !note.contains("agent token"), "{note}");
     }
 }
