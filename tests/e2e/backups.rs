@@ -112,6 +112,36 @@ fn earlier_backups_open_and_their_repository_keeps_its_history() {
 }
 
 #[test]
+fn a_backup_says_that_it_leaves_out_the_files_of_volumes() {
+    let shell = Shell::new();
+    let notes = |line: &str| {
+        let answer = shell.run(&format!("coracle {line}"));
+        assert!(answer.succeeded() && !answer.stdout.contains("adds them"), "{answer:?}");
+        answer.stderr
+    };
+    let create = |name: &str, provisioner: &str| {
+        let own = serde_json::json!({"key": "kubernetes.io/hostname", "operator": "In", "values": ["away"]});
+        let volume = serde_json::json!({"apiVersion": "v1", "kind": "PersistentVolume",
+            "metadata": {"name": name, "annotations": {"pv.kubernetes.io/provisioned-by": provisioner}},
+            "spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Mi"}, "hostPath": {"path": "/v"},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [own]}]}}}});
+        shell.ok(&format!("echo '{volume}' | kubectl create -f -"));
+    };
+    shell.ok("coracle up -d --runtime none");
+    create("foreign", "example.com/disks");
+    assert!(!notes("backup file").contains("adds them"));
+    create("local", "rancher.io/local-path");
+    for line in ["backup file", "backup --repository series"] {
+        let said = notes(line);
+        assert!(said.contains("the files of 1 volume are not in this backup; --volumes"), "{said}");
+    }
+    assert!(!notes("backup whole --volumes --allow-incomplete").contains("adds them"));
+    let install = "install --print backup --repository series --every 1h";
+    assert!(notes(install).contains("--volumes adds them"));
+    assert!(!notes(&format!("{install} --volumes")).contains("adds them"));
+}
+
+#[test]
 fn disks_and_files_of_others_stay() {
     let shell = restored();
     shell.refuses("echo mine >notes; coracle backup notes", "is not a backup");

@@ -35,7 +35,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub(crate) choice: ClusterChoice,
     #[command(flatten)]
-    extras: Extras,
+    pub(crate) extras: Extras,
     #[command(flatten)]
     recipients: RecipientFlags,
     #[command(flatten)]
@@ -113,6 +113,7 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
         let backup = begin()?;
         refuse_older(file, &backup.manifest)?;
         to_file(&backup, file, recipients)?;
+        backup.note_omitted_volumes();
         note::saved(&cluster.local.data_dir);
         return Ok(());
     }

@@ -49,6 +49,8 @@ pub struct Backup {
     /// Has all but images and volumes.
     scratch: Scratch,
     volumes: volumes::Plan,
+    /// The number of local volumes in the cluster, saved or not.
+    local_volumes: usize,
     registry: RegistryBackup,
 }
 
@@ -128,23 +130,35 @@ impl Backup {
             true => plan_volumes(&mut unpacked, extras)?,
             false => volumes::Plan::default(),
         };
-        let owner = match Progress::during("checking the backup", || unpacked.check()) {
-            Err(error) if extras.allow_incomplete => {
-                eprintln!(
-                    "warning: the backup is incomplete: {}",
-                    local::output::error_text(&error)
-                );
-                unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
-                unpacked.open()?.0
-            }
-            checked => checked.context(Failure::new(
-                Cause::IncompleteBackup,
-                "the backup would not restore, so it is not saved without --allow-incomplete",
-            ))?,
-        };
+        let (owner, local_volumes) =
+            match Progress::during("checking the backup", || unpacked.check()) {
+                Err(error) if extras.allow_incomplete => {
+                    eprintln!(
+                        "warning: the backup is incomplete: {}",
+                        local::output::error_text(&error)
+                    );
+                    unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
+                    unpacked.open().map(|(owner, trial)| (owner, trial.local_volumes))?
+                }
+                checked => checked.context(Failure::new(
+                    Cause::IncompleteBackup,
+                    "the backup would not restore, so it is not saved without --allow-incomplete",
+                ))?,
+            };
         let text = serde_json::to_vec_pretty(&unpacked.manifest)?;
         files::write(&scratch.path().join(MANIFEST), files::PRIVATE, &text)?;
-        Ok(Self { manifest: unpacked.manifest, owner, scratch, volumes, registry })
+        Ok(Self { manifest: unpacked.manifest, owner, scratch, volumes, local_volumes, registry })
+    }
+
+    /// Tells, once the backup is saved, of the volumes that a restore would not bring back.
+    pub fn note_omitted_volumes(&self) {
+        let count = self.local_volumes;
+        if count > 0 && !self.manifest.volumes {
+            let noun = if count == 1 { "volume" } else { "volumes" };
+            eprintln!(
+                "note: the files of {count} {noun} are not in this backup; --volumes adds them"
+            );
+        }
     }
 
     /// A lasting secret of the cluster. Without its key for tokens, that of one backup.

@@ -34,6 +34,7 @@ pub fn save(
     let write = |output: &mut dyn std::io::Write| backup.write(output);
     let index = repository.save(&name, &content, &lineage, sealing.as_ref(), &write)?;
     println!("saved {name} ({} added): {content}", output::size(index.added));
+    backup.note_omitted_volumes();
     if !lines.0.is_empty() && lines.head(lineage.line).is_none() {
         eprintln!(
             "note: another copy of this cluster made the earlier backups, so this one begins line {}. --keep leaves \

@@ -39,6 +39,8 @@ pub enum Fault {
 pub struct Trial {
     /// The UID of `kube-system`, unless namespaces are encrypted.
     pub uid: Option<String>,
+    /// The number of local volumes. An encrypted PersistentVolume counts, because it may be one.
+    pub local_volumes: usize,
     prefix: String,
     encrypted: Vec<PutRequest>,
     definitions: Vec<PutRequest>,
@@ -88,6 +90,11 @@ impl Trial {
 
     fn sort(&mut self, object: PutRequest) {
         let key = String::from_utf8_lossy(&object.key).into_owned();
+        if key.starts_with("/registry/persistentvolumes/") {
+            let volume = resources::resource::decode_stored(&object.value).ok();
+            let is_local = volume.is_none_or(|it| objects::local_volume::host(&it).is_some());
+            self.local_volumes += usize::from(is_local);
+        }
         if let Some(rest) = object.value.strip_prefix(super::contents::BEHIND_KMS) {
             self.behind_kms += 1;
             // The version comes first.

@@ -124,8 +124,8 @@ impl Unpacked {
         Ok((Owner { uid, authority: files::sha256_of_file(&self.data.join(AUTHORITY))? }, trial))
     }
 
-    /// Opens all objects with nothing but the backup's own files.
-    pub fn check(&self) -> anyhow::Result<Owner> {
+    /// Opens all objects with nothing but the backup's own files. Returns the owner and the number of local volumes.
+    pub fn check(&self) -> anyhow::Result<(Owner, usize)> {
         let gaps = &self.manifest.inputs.gaps;
         ensure!(gaps.is_empty(), "{}", gaps.join("; "));
         let copies = self.manifest.inputs.copies.iter().map(PathBuf::as_path);
@@ -133,8 +133,9 @@ impl Unpacked {
             ensure!(self.data.join(name).exists(), Fault::Missing(name.display().to_string()));
         }
         let (owner, trial) = self.open()?;
+        let local_volumes = trial.local_volumes;
         trial.decrypt(&self.encryption_config())?;
-        Ok(owner)
+        Ok((owner, local_volumes))
     }
 
     /// The settings for `data_dir`. The files that name others are changed to fit.
