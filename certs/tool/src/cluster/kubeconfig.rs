@@ -2,7 +2,10 @@
 
 use anyhow::{Context, bail};
 use certs::cluster::{AuthorityKind, ClusterAuthority, Layout, LeafSpec};
+use certs::x509::Certificate;
 use certs::{Credentials, Embedded, Kubeconfig};
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
 
 use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::{KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, settings};
@@ -83,7 +86,25 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         authorities: authority.roots_pem(),
         credentials,
     };
+    if let Some(host) = call.flags.text(SERVER).and_then(|url| uncertified_host(&layout, url)) {
+        eprintln!(
+            "warning: the API server's certificate lacks the name {host}, so clients will refuse it; \
+             start the cluster with --tls-san {host}"
+        );
+    }
     print_line(kubeconfig.render().trim_end())
+}
+
+/// The host of `url`, if the API server's certificate is here and is not valid for it.
+fn uncertified_host(layout: &Layout, url: &str) -> Option<String> {
+    let url: http::Uri = url.parse().ok()?;
+    let host = url.host()?.trim_matches(['[', ']']);
+    let text = base::textfile::read(&layout.pki.join("apiserver.crt")).ok()?;
+    let certificate = Certificate::from_pem(&text).ok()?;
+    let der = CertificateDer::from(certificate.der());
+    let parsed = ParsedCertificate::try_from(&der).ok()?;
+    let name = ServerName::try_from(host).ok()?;
+    rustls::client::verify_server_name(&parsed, &name).is_err().then(|| host.to_owned())
 }
 
 /// The server in the administrator's kubeconfig.

@@ -31,7 +31,13 @@ pub(crate) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    call.no_arguments()?;
+    if let Some(argument) = call.arguments.first() {
+        return Err(Usage::error(format!(
+            "revoke takes no arguments, but got {argument:?}: see --help; for a certificate of a cluster, run \
+             `{} revoke-certificate {argument}`",
+            call.program.name()
+        )));
+    }
     let key = key(&call.flags)?;
     let reason = call.flags.text(catalog::REASON).unwrap_or_default();
     let reason = Reason::parse(reason).context("-reason")?;

@@ -185,6 +185,22 @@ fn a_user_gets_a_kubeconfig() {
 }
 
 #[test]
+fn a_server_that_the_certificate_lacks_gets_a_warning() {
+    let dir = dir();
+    dir.ours(INIT);
+    for (host, is_known) in
+        [("k8s.example", false), ("n1", true), ("192.0.2.7", true), ("[::1]", true)]
+    {
+        let words = format!(
+            "kubeconfig user --client-name jane --cert-dir pki --server https://{host}:6443"
+        );
+        let (printed, warned) = texts(&dir.output(our_cfssl(), &words));
+        assert!(Embedded::parse(&printed).is_ok(), "{printed}");
+        assert_eq!(warned.contains("--tls-san"), !is_known, "{host}: {warned}");
+    }
+}
+
+#[test]
 fn a_certificate_key_has_32_bytes() {
     let dir = dir();
     let (one, two) = (dir.ours("certificate-key"), dir.ours("certificate-key"));
@@ -216,6 +232,7 @@ fn misuse_names_its_flag() {
             "init --cert-dir other --apiserver-advertise-address here",
             "--apiserver-advertise-address",
         ),
+        ("revoke developer.conf", "revoke-certificate developer.conf"),
         ("kubeconfig user --cert-dir pki", "--client-name"),
         ("kubeconfig --client-name x --cert-dir pki", "user"),
         ("kubeconfig user --client-name x --token t --org o --cert-dir pki", "--org"),
