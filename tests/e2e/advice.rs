@@ -81,6 +81,26 @@ fn the_advice_of_status_and_doctor_mends_its_own_cluster() {
 }
 
 #[test]
+fn a_cluster_of_up_stays_one_after_a_refused_server_and_admits_no_agent() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d");
+    let created = shell.run("coracle token create");
+    assert!(created.stderr.contains("`coracle agent` cannot join"), "{created:?}");
+    assert_eq!(created.ok().lines().count(), 1);
+    assert!(!shell.run("coracle token create --print-kubeconfig").stderr.contains("cannot join"));
+    let refuses = |flags: &str, reason: &str| {
+        shell.refuses(&format!("coracle server {flags}"), reason);
+        let status = shell.run("coracle status").stdout;
+        assert!(status.contains("stopped") && !status.contains("coracle server"), "{status}");
+    };
+    shell.ok("coracle down");
+    refuses("--token-auth-file /missing", "/missing");
+    refuses("--cluster-cidr 10.9.0.0/16", "leave out --cluster-cidr");
+    shell.ok("coracle start; coracle node add; coracle down");
+    refuses("", "has additional nodes");
+}
+
+#[test]
 fn a_refused_flag_restarts_nothing() {
     let shell = Shell::new();
     shell.ok("coracle up -d; coracle up -d --cluster other --runtime none --secure-port 7443");

@@ -40,9 +40,10 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         data_dir.path().display()
     );
     options.follow_host(data_dir.path())?;
-    flags.volumes.link(data_dir.path())?;
     settings::cluster::service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;
+    run::up::check_server(&options, data_dir.path())?;
+    flags.volumes.link(data_dir.path())?;
     let preload = Preload::prepare(&options, &data_dir)?;
     if flags.k3s.has(K3sPart::Rootless) {
         run::up::enter_rootless(&options, &data_dir)?;

@@ -8,6 +8,7 @@ use client::light::Secret;
 use comfy_table::Table;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams};
+use local::data_dir;
 use local::output::{self, OutputFlag};
 use run_admin::bootstrap_token::{GROUP_PREFIX, Token};
 use serde_json::json;
@@ -34,7 +35,16 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let client = kubeconfig.client("coracle")?;
         let secrets = Api::namespaced(client.clone(), "kube-system");
         match &arguments.command {
-            Command::Create(create) => create_token(&client, create, &kubeconfig).await,
+            Command::Create(create) => {
+                create_token(&client, create, &kubeconfig).await?;
+                if !create.print_kubeconfig && is_of_up(base::file::parent(&path)) {
+                    eprintln!(
+                        "note: `coracle agent` cannot join a cluster of `coracle up`; start the cluster with \
+                         `coracle server` instead, or join a kubelet with --print-kubeconfig"
+                    );
+                }
+                Ok(())
+            }
             Command::List { all: false, format } => list(&secrets, &[], *format).await,
             Command::List { all: true, format } => {
                 let files = servers::file_tokens(&arguments.data_dir(&path)?)?;
@@ -45,6 +55,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             Command::Generate => Ok(()),
         }
     })
+}
+
+/// The control planes of an isolated cluster may be servers.
+fn is_of_up(path: &std::path::Path) -> bool {
+    data_dir::exists(path) && !data_dir::may_have_peers(path) && !data_dir::is_isolated(path)
 }
 
 async fn create_token(

@@ -50,4 +50,4 @@ pub mod volume_places;
 pub mod workloads;
 
 pub use self::command::{enter_rootless, keeping_version, run};
-pub use self::preflight::check_change;
+pub use self::preflight::{check_change, check_server};

@@ -80,8 +80,6 @@ impl Nodes {
     ) -> anyhow::Result<Self> {
         let ports = PublishedPorts::check(options, !copy.confines_node_ports(options)).await?;
         let roster = Roster::read(data_dir.path())?;
-        // A server has no preflight of its own.
-        super::preflight::check_nodes(options, &roster, data_dir.path())?;
         let mut plans = plan(options, copy, data_dir, cluster).await?;
         let mut keeper = None;
         if let [first] = &mut plans[..]

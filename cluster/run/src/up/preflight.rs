@@ -41,6 +41,19 @@ pub fn settle(record: &Record, data_dir: &Path) -> anyhow::Result<Settings> {
     Ok(options)
 }
 
+/// Refuses a start of `server` before it marks the directory as a server's, which `up` would not undo.
+pub fn check_server(options: &Settings, data_dir: &Path) -> anyhow::Result<()> {
+    check_nodes(options, &Roster::read(data_dir)?, data_dir)?;
+    // The start makes these checks too, which is early enough unless a cluster of `up` is being taken over.
+    if local::identity::has_run(data_dir) && !local::data_dir::is_server(data_dir) {
+        settings::cluster_file::check_files(options)?;
+        if !options.is_simulated() {
+            check_pod_range(options, data_dir)?;
+        }
+    }
+    Ok(())
+}
+
 /// Refuses new settings of `up` or `server` for a cluster that still runs with its old ones.
 pub fn check_change(record: &Record, data_dir: &Path) -> anyhow::Result<()> {
     let options = if record.role == Role::Server {
@@ -77,11 +90,7 @@ pub fn check_change(record: &Record, data_dir: &Path) -> anyhow::Result<()> {
 }
 
 /// Refuses nodes that would not be those that the directory has had.
-pub(super) fn check_nodes(
-    options: &Settings,
-    roster: &Roster,
-    data_dir: &Path,
-) -> anyhow::Result<()> {
+fn check_nodes(options: &Settings, roster: &Roster, data_dir: &Path) -> anyhow::Result<()> {
     let is_automatic = options.containers.kind(options.runtime) == RuntimeKind::Auto;
     ensure!(
         !(is_automatic && options.nodes > 1 && has_run_pods(&Entry::Runtime.at(data_dir))),
