@@ -65,6 +65,23 @@ fn containers() {
 }
 
 #[test]
+fn a_pod_that_has_run_before_a_reboot_can_lack_its_volume() {
+    let restarted = |seconds: i64| {
+        let end = json!({"exitCode": 137, "reason": "ContainerStatusUnknown"});
+        let waiting = json!({"waiting": {"reason": "ContainerCreating"}});
+        let conditions = [("Ready", 600), ("PodReadyToStartContainers", seconds)].map(
+            |(kind, age)| json!({"type": kind, "status": "False", "lastTransitionTime": ago(age)}),
+        );
+        shop()
+            .unready("web", json!({"state": waiting, "lastState": {"terminated": end}}))
+            .status(Kind::Pod, "web", json!({"startTime": ago(600), "conditions": conditions}))
+            .event(1, "FailedMount", "the volume has no data")
+    };
+    shows(restarted(60), "a volume is missing");
+    assert_eq!(restarted(1).problems().len(), 0);
+}
+
+#[test]
 fn a_probe_is_blamed_only_for_a_run_that_it_has_stopped() {
     for (container, seconds, expected) in [
         ("app", 30, "exit code 1 ->"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::case::Case;
-use crate::fields::{condition, namespace, since, text};
+use crate::fields::{condition, is_own_end, namespace, since, text};
 use crate::finding::Finding;
 use crate::rules::{GRACE, SLOW_START, STUCK_AFTER};
 use crate::spec::{container, needs, statuses};
@@ -76,18 +76,27 @@ impl Case<'_> {
 
     /// A pod that is not ready, while no container says why.
     pub fn late(&self) -> Option<Finding> {
-        if statuses(self.pod)
-            .any(|it| it["state"]["waiting"].is_null() || it["lastState"]["terminated"].is_object())
-        {
+        let has_sandbox = crate::spec::holds(self.pod, "PodReadyToStartContainers");
+        // A run from before a reboot or a restore tells nothing: such a pod starts anew, and may lack its volume.
+        let has_begun = |status: &Value| {
+            let (waiting, end) = (&status["state"]["waiting"], &status["lastState"]["terminated"]);
+            waiting.is_null()
+                || waiting["reason"] == "CrashLoopBackOff"
+                || end.is_object() && has_sandbox && is_own_end(self.pod, end)
+        };
+        if statuses(self.pod).any(has_begun) {
             return None;
         }
         let waited = self
             .context
             .since(self.pod, "/status/startTime")
             .max(self.context.lasted(condition(self.pod, "PodScheduled")));
-        // After a reboot, an old pod starts anew.
-        let unready = since(condition(self.pod, "Ready"), "/lastTransitionTime", self.context.now);
-        let waited = unready.map_or(waited, |unready| unready.min(waited));
+        // After a reboot, an old pod starts anew. One that was not ready before then has only lost its sandbox.
+        let age = |kind| since(condition(self.pod, kind), "/lastTransitionTime", self.context.now);
+        let has_run =
+            statuses(self.pod).any(|status| status["lastState"]["terminated"].is_object());
+        let ages = [age("Ready"), age("PodReadyToStartContainers").filter(|_| has_run)];
+        let waited = ages.into_iter().flatten().fold(waited, Duration::min);
         let reasons = [
             "FailedMount",
             "FailedAttachVolume",
@@ -95,7 +104,6 @@ impl Case<'_> {
             "FailedCreatePodSandBox",
             "NetworkNotReady",
         ];
-        let has_sandbox = crate::spec::holds(self.pod, "PodReadyToStartContainers");
         // A sandbox is made after the volumes, so with one these warnings are past.
         let event = self.context.event(self.pod, &reasons).filter(|_| !has_sandbox);
         let Some(event) = event else {
