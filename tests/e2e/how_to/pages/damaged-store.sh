@@ -5,6 +5,7 @@ coracle ctl put a kept
 coracle ctl put b second-value
 coracle ctl put c lost
 # After a crash and without sled, the log has the only copy of each write.
+# shellcheck disable=SC2154 # steps.sh sets it.
 kill -9 "${servers[0]}"
 stop
 rm -r my-store/member/coracle/sled
