@@ -54,6 +54,12 @@ pub struct Patience {
     pub spared: usize,
 }
 
+impl Patience {
+    pub fn shortest_hold(&self) -> Duration {
+        RECOVERY.min(self.limit)
+    }
+}
+
 #[derive(Default)]
 struct State {
     reads: BTreeMap<Key, Series>,
@@ -130,6 +136,7 @@ impl Polls {
         if request.is_component || patience.hold_after.is_none_or(|after| poll.waited < after) {
             return;
         }
+        let is_first = !self.has_held();
         let Some(previous) = self.state().begin_hold(request, patience.spared) else { return };
         let _held = self.held.subscribe();
         self.begin_wait();
@@ -138,7 +145,7 @@ impl Polls {
             sleep(CHECK_INTERVAL).await;
         }
         let mut state = self.state();
-        state.has_held_in_vain |= state.news.is_none_or(|at| at < previous);
+        state.has_held_in_vain |= is_first && state.news.is_none_or(|at| at < previous);
         state.reads.remove(&key(request));
     }
 
@@ -159,7 +166,9 @@ impl Polls {
         self.state().held_since.is_some()
     }
 
-    /// True if nothing that the test polled has changed during a hold, which has then only delayed the test.
+    /// True if no polled resource was written during the first hold, which has then only delayed the test.
+    ///
+    /// Later holds do not count: a replay spares the first polls, and would take a useful hold away.
     pub fn has_held_in_vain(&self) -> bool {
         self.state().has_held_in_vain
     }
@@ -366,6 +375,24 @@ mod tests {
             tokio::join!(test, controller);
             assert_eq!((polls.has_held(), polls.has_held_in_vain()), expected, "{verb} {spared}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_hold_after_a_useful_one_does_not_count() {
+        let (polls, hold_after) = (Polls::default(), Some(Duration::from_secs(1)));
+        polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared: 0 });
+        let test = async {
+            for _ in 0..4 {
+                polls.admit(&request("get", ""), true).await;
+                sleep(Duration::from_secs(1)).await;
+            }
+        };
+        let controller = async {
+            sleep(Duration::from_secs(2)).await;
+            polls.admit(&request("update", ""), false).await;
+        };
+        tokio::join!(test, controller);
+        assert_eq!((polls.has_held(), polls.has_held_in_vain()), (true, false));
     }
 
     #[tokio::test(start_paused = true)]

@@ -37,12 +37,15 @@ impl Search<'_> {
         let mut hold_after = self.timeout(&suspect.run.outcome).map(near);
         let (mut spared, mut seen) = (0, vec![harm]);
         for _ in 0..REPLAYS {
-            let run = self.replay_patiently(suspect, hold_after, spared)?;
+            let patience = Patience { limit: self.options.patience, hold_after, spared };
+            let run = self.replay_patiently(suspect, patience)?;
             let outcome = &run.outcome;
             let again = self.usual.judge(outcome);
             let Some(again) = again.filter(|again| harm.is_warning() || !again.harm.is_warning())
             else {
-                if outcome.has_held_in_vain {
+                if outcome.has_held_in_vain
+                    || (outcome.has_held && self.waits(outcome).has_held_a_check(&patience))
+                {
                     spared += 1;
                     continue;
                 }
@@ -126,13 +129,11 @@ impl Search<'_> {
     fn replay_patiently(
         &mut self,
         suspect: &Suspect,
-        hold_after: Option<Duration>,
-        spared: usize,
+        patience: Patience,
     ) -> anyhow::Result<Finished> {
-        let (finding, limit) = (&suspect.finding, self.options.patience);
+        let (finding, limit) = (&suspect.finding, patience.limit);
         let time_limit = self.time_limit.map(|usual| usual.saturating_add(limit).saturating_mul(2));
-        let patience = Some(Patience { limit, hold_after, spared });
-        let order = Order { patience, time_limit, ..self.order(&finding.rules) };
+        let order = Order { patience: Some(patience), time_limit, ..self.order(&finding.rules) };
         self.perform(&format!("seed {} with patience", finding.seed), order, &finding.rules)
     }
 }

@@ -64,7 +64,7 @@ pub struct Outcome {
     pub has_held: bool,
     /// True if the controller has settled only in the time that patience added after the suite.
     pub has_settled_late: bool,
-    /// True if a hold has only delayed the test, and so may have removed a race.
+    /// True if the first hold has only delayed the test, and so may have removed a race.
     pub has_held_in_vain: bool,
     /// True if a request that a fault has failed has not come again.
     pub has_given_up: bool,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::faults::{MAX_INTERVAL, Pace};
+use crate::faults::{MAX_INTERVAL, Pace, Patience};
 use crate::report::{Action, Change, ChangeKind, Entry, Field, Report, Target, UserKind};
 
 /// Seconds from which a wait may have run into a test's timeout. Gomega's default is one second.
@@ -55,6 +55,11 @@ impl Baseline {
     fn is_exceeded_by(&self, reads: &[&Entry]) -> bool {
         let longest = self.longest.get(&reads[0].action.target.resource);
         seconds(reads) >= longest.copied().unwrap_or_default() + SHORTEST_TIMEOUT
+    }
+
+    /// True if a wait without faults has lasted at least half as long.
+    fn has_wait_like(&self, read: &Target, seconds: f64) -> bool {
+        self.longest.get(&read.resource).is_some_and(|longest| 2.0 * longest >= seconds)
     }
 }
 
@@ -114,6 +119,28 @@ impl<'a> Waits<'a> {
     pub fn has_come_after(&self, end: f64) -> bool {
         let wait = self.last_wait(end);
         wait.is_some_and(|wait| self.has_news(wait.target, wait.since, wait.until, f64::MAX))
+    }
+
+    /// True if the first hold has hit a wait of a usual length and brought no news, so that it has only delayed a check
+    /// that nothing changes. The server takes any write for news, even a periodic one of a status.
+    pub fn has_held_a_check(&self, patience: &Patience) -> bool {
+        let Some(after) = patience.hold_after else { return false };
+        let (all, shortest) = (self.series(), patience.shortest_hold().as_secs_f64());
+        let polls = all.iter().flat_map(|reads| {
+            reads.windows(2).map(move |pair| (pair[1].at - reads[0].at, pair[0], pair[1]))
+        });
+        let held = polls
+            .filter(|(waited, _, poll)| *waited >= after.as_secs_f64() && poll.seconds >= shortest);
+        let first = held.min_by(|one, other| one.2.at.total_cmp(&other.2.at));
+        let Some((waited, previous, poll)) = first else { return false };
+        let end = poll.at + poll.seconds;
+        // One round of a wait may read several objects, of which one has the news.
+        let is_answered = all.iter().any(|reads| {
+            reads[0].at <= poll.at
+                && last_two(reads).1.at >= previous.at
+                && self.has_news(&reads[0].action.target, reads[0].at, previous.at, end)
+        });
+        !is_answered && self.baseline.has_wait_like(&poll.action.target, waited)
     }
 
     /// A wait that ends after news has succeeded, unless it was unusually long and the test then only cleans up.

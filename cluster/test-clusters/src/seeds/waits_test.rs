@@ -110,3 +110,24 @@ fn a_later_write_counts_only_if_it_is_news_that_the_test_was_waiting_for() {
         assert_eq!(has_come, expected, "{:?}", report.timeline);
     }
 }
+
+#[test]
+fn a_periodic_write_does_not_make_the_hold_of_a_check_useful() {
+    let hold_after = Some(Duration::from_secs(7));
+    let patience = Patience { limit: Duration::from_secs(70), hold_after, spared: 0 };
+    let (tick, check) = (write(13.0, "a", "tick 8", "tick 9"), polling(1, &[]));
+    for (seconds, change, usual, expected) in [
+        (5.0, tick.clone(), check.clone(), true),
+        (5.0, ready(13.0, "other"), check.clone(), true),
+        (5.0, ready(13.0, "a"), check.clone(), false),
+        (5.0, ready(13.0, "b"), check.clone(), false),
+        // The test may be waiting for a value that differs in each run.
+        (5.0, tick.clone(), Vec::new(), false),
+        (0.0, tick, check, false),
+    ] {
+        let last = Entry { seconds, ..test(11.0, "get", "a") };
+        let (report, baseline) = (report(polling(1, &[last, change.clone()])), baseline(usual));
+        let found = Waits::new(&report, "controller", &baseline).has_held_a_check(&patience);
+        assert_eq!(found, expected, "{seconds} {change:?}");
+    }
+}
