@@ -19,21 +19,26 @@ pub struct GuardKind {
 }
 
 /// The proxy watches those that are defined. The role `coracle:gateway` has to list each.
-pub static GUARD_KINDS: [GuardKind; 10] = [
+pub static GUARD_KINDS: [GuardKind; 11] = [
     kind("security.istio.io", "AuthorizationPolicy", "authorizationpolicies", denies),
     kind("security.istio.io", "RequestAuthentication", "requestauthentications", has_guard_field),
-    kind("extensions.istio.io", "WasmPlugin", "wasmplugins", |spec| {
-        matches!(spec["phase"].as_str(), Some("AUTHN" | "AUTHZ"))
-    }),
+    kind("extensions.istio.io", "WasmPlugin", "wasmplugins", has_guard_phase),
+    kind("extensions.istio.io", "TrafficExtension", "trafficextensions", has_guard_phase),
     kind("networking.istio.io", "EnvoyFilter", "envoyfilters", adds_guard_filter),
     kind("gateway.envoyproxy.io", "SecurityPolicy", "securitypolicies", has_guard_field),
     kind("gateway.envoyproxy.io", "ClientTrafficPolicy", "clienttrafficpolicies", |spec| {
         let validation = &spec["tls"]["clientValidation"];
-        validation.is_object() && validation["optional"] != true
+        match validation["mode"].as_str() {
+            Some(mode) => !matches!(mode, "Request" | "VerifyIfGiven"),
+            None => validation.is_object() && validation["optional"] != true,
+        }
     }),
     kind("gateway.kgateway.dev", "TrafficPolicy", "trafficpolicies", has_guard_field),
     kind("agentgateway.dev", "AgentgatewayPolicy", "agentgatewaypolicies", |spec| {
-        has_guard_field(&spec["traffic"])
+        // The rest of `backend` has the proxy's own credentials.
+        [&spec["frontend"], &spec["traffic"], &spec["backend"]["mcp"]]
+            .into_iter()
+            .any(has_guard_field)
     }),
     kind("kuadrant.io", "AuthPolicy", "authpolicies", |_| true),
     kind("microgateway.airlock.com", "AccessControlPolicy", "accesscontrolpolicies", |_| true),
@@ -70,6 +75,10 @@ fn denies(spec: &Value) -> bool {
     }
 }
 
+fn has_guard_phase(spec: &Value) -> bool {
+    matches!(spec["phase"].as_str(), Some("AUTHN" | "AUTHZ"))
+}
+
 fn has_guard_field(spec: &Value) -> bool {
     spec.as_object().into_iter().flatten().any(|(name, value)| {
         let name = name.to_ascii_lowercase();
@@ -95,6 +104,7 @@ mod tests {
     #[test]
     fn the_spec_decides_if_a_policy_guards() {
         let filter = |context: &str, name: &str| json!({"configPatches": [{"match": {"context": context}, "patch": {"value": {"name": name}}}]});
+        let clients = |mode: &str| json!({"tls": {"clientValidation": {"mode": mode}}});
         for (kind, spec, expected) in [
             ("AuthorizationPolicy", json!({}), true),
             ("AuthorizationPolicy", json!({"rules": [{}]}), false),
@@ -109,7 +119,14 @@ mod tests {
             ("SecurityPolicy", json!({"cors": {}, "targetRefs": []}), false),
             ("ClientTrafficPolicy", json!({"tls": {"clientValidation": {}}}), true),
             ("ClientTrafficPolicy", json!({"tls": {"minVersion": "1.3"}}), false),
+            ("ClientTrafficPolicy", clients("RequireAndVerify"), true),
+            ("ClientTrafficPolicy", clients("VerifyIfGiven"), false),
             ("TrafficPolicy", json!({"extAuth": {"disable": {}}}), false),
+            ("TrafficExtension", json!({"phase": "AUTHN"}), true),
+            ("TrafficExtension", json!({"phase": "STATS"}), false),
+            ("AgentgatewayPolicy", json!({"frontend": {"networkAuthorization": {}}}), true),
+            ("AgentgatewayPolicy", json!({"backend": {"mcp": {"authentication": {}}}}), true),
+            ("AgentgatewayPolicy", json!({"backend": {"auth": {}}}), false),
         ] {
             let known = GUARD_KINDS.iter().find(|known| known.kind == kind).unwrap();
             assert_eq!(known.guards(&json!({"spec": spec})), expected, "{kind} {spec}");

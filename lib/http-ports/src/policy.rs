@@ -14,8 +14,8 @@ const GUARD_WORDS: [&str; 3] = ["Auth", "Security", "AccessPolicy"];
 
 /// A policy that the built-in proxy does not carry out.
 ///
-/// Where its reach is in doubt, it is taken to apply: of a selector only `matchLabels` counts, and of a guard's rules
-/// only the hosts.
+/// Where its reach is in doubt, it is taken to apply: a selector of namespaces selects all, and of a guard's rules only
+/// the hosts count.
 #[derive(Clone, Debug)]
 pub struct Policy {
     pub kind: String,
@@ -62,6 +62,9 @@ enum Target {
     Selected {
         kind: String,
         labels: Labels,
+        expressions: Vec<Value>,
+        /// True if it selects in other namespaces too.
+        is_wide: bool,
     },
     /// The pods that Istio would run for a Gateway.
     Pods(Labels),
@@ -123,10 +126,15 @@ impl Policy {
                     && name == subject.name
                     && sections.is_none_or(|(wanted, own)| wanted == own)
             }
-            Target::Selected { kind, labels } => {
-                is_local && kind == subject.kind && labels.iter().all(|one| subject.has(one))
-            }
+            Target::Selected { .. } => is_local && target.selects(subject),
             Target::Pods(labels) => is_in_reach && subject.has_pods_with(labels),
+        })
+    }
+
+    /// True if it applies to a subject in another namespace, provided that a ReferenceGrant there allows it.
+    pub fn selects_across_namespaces(&self, subject: &Subject<'_>) -> bool {
+        self.targets.iter().any(|target| {
+            matches!(target, Target::Selected { is_wide: true, .. }) && target.selects(subject)
         })
     }
 
@@ -149,14 +157,43 @@ impl Target {
                 let section = reference["sectionName"].as_str().map(str::to_owned);
                 Self::Named { kind, name: name.to_owned(), section }
             }
-            None => Self::Selected { kind, labels: labels(&reference["matchLabels"]) },
+            None => Self::Selected {
+                kind,
+                labels: labels(&reference["matchLabels"]),
+                expressions: elements(&reference["matchExpressions"]).cloned().collect(),
+                is_wide: reference["namespaces"]["from"].as_str().is_some_and(|it| it != "Same"),
+            },
         })
+    }
+
+    /// The subject's namespace does not count here.
+    fn selects(&self, subject: &Subject<'_>) -> bool {
+        let Self::Selected { kind, labels, expressions, .. } = self else { return false };
+        kind == subject.kind
+            && labels.iter().all(|one| subject.has(one))
+            && expressions.iter().all(|one| subject.meets(one))
     }
 }
 
 impl Subject<'_> {
     fn has(&self, (key, value): &(String, String)) -> bool {
         self.labels.contains(&(key.as_str(), value.as_str()))
+    }
+
+    /// No label exempts a Gateway, since it may be one that only its pods have.
+    fn meets(&self, expression: &Value) -> bool {
+        let operator = expression["operator"].as_str().unwrap_or_default();
+        let is_listed =
+            |value: &str| elements(&expression["values"]).any(|it| it.as_str() == Some(value));
+        let is_found = self.labels.iter().any(|&(key, value)| {
+            expression["key"].as_str() == Some(key)
+                && (!operator.ends_with("In") || is_listed(value))
+        });
+        match operator {
+            "In" | "Exists" => is_found,
+            "NotIn" | "DoesNotExist" => !is_found || self.kind == "Gateway",
+            _ => true,
+        }
     }
 
     /// A selector that does not name the Gateway concerns it only if Istio was meant to run it.
@@ -264,6 +301,27 @@ mod tests {
             };
             let applies = authorization(namespace, &spec).is_some_and(|it| it.applies_to(&gateway));
             assert_eq!(applies, expected, "{namespace} {spec} {class}");
+        }
+    }
+
+    #[test]
+    fn a_selector_spares_the_routes_that_miss_an_expression() {
+        let labels = vec![("team", "a")];
+        let route = Subject { kind: "HTTPRoute", namespace: "ns", labels, ..Subject::default() };
+        for (key, operator, value, expected) in [
+            ("team", "In", "a", true),
+            ("team", "In", "b", false),
+            ("team", "NotIn", "a", false),
+            ("team", "NotIn", "b", true),
+            ("team", "Exists", "", true),
+            ("login", "Exists", "", false),
+            ("team", "DoesNotExist", "", false),
+            ("public", "DoesNotExist", "", true),
+        ] {
+            let expression = json!({"key": key, "operator": operator, "values": [value]});
+            let selector = json!({"kind": "HTTPRoute", "matchExpressions": [expression]});
+            let policy = authorization("ns", &json!({"targetSelectors": [selector]})).unwrap();
+            assert_eq!(policy.applies_to(&route), expected, "{key} {operator} {value}");
         }
     }
 

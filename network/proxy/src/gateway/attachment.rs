@@ -116,7 +116,7 @@ impl<'a> Attacher<'a> {
             let (hosts, is_opaque) =
                 (hosts_at(candidate.route, draft), matches!(draft.served.mode, Mode::Passthrough));
             let guard = guards::closure(
-                context.objects,
+                context,
                 (&self.assemblies[at], owner),
                 draft.spec,
                 (candidate.kind, candidate.route),

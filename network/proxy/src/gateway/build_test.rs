@@ -646,3 +646,38 @@ fn plugins_close_a_route_only_at_a_gateway_for_kong() {
         assert_eq!(flaws(&world.get("HTTPRoute", "r")["status"]["parents"][0]), expected);
     }
 }
+
+#[test]
+fn plugins_of_a_service_close_the_routes_to_it() {
+    let mut world = World::of(&[
+        "GatewayClass /kong {controllerName: coracle.io/gateway}",
+        "HTTPRoute ns/open {hostnames: [a.test], rules: [{backendRefs: [{name: a, port: 80}]}]}",
+        "HTTPRoute ns/shut {hostnames: [c.test], rules: [{backendRefs: [{name: c, port: 80}]}]}",
+    ]);
+    world.add(WEB)["spec"]["gatewayClassName"] = json!("kong");
+    let service = world.add("Service ns/c {ports: [{port: 80}]}");
+    service["metadata"]["annotations"] = json!({"konghq.com/plugins": "login"});
+    world.settle("one");
+    for (route, expected) in [("open", ""), ("shut", "Accepted=UnsupportedValue")] {
+        assert_eq!(flaws(&world.get("HTTPRoute", route)["status"]["parents"][0]), expected);
+    }
+}
+
+#[test]
+fn a_guard_selects_in_another_namespace_only_with_a_grant() {
+    for (from, granted, expected) in
+        [("All", "other", "Accepted=UnsupportedValue"), ("All", "third", ""), ("Same", "other", "")]
+    {
+        let selector = format!("{{kind: HTTPRoute, namespaces: {{from: {from}}}}}");
+        let grantee = format!("{{kind: SecurityPolicy, namespace: {granted}}}");
+        let mut world = World::of(&[
+            WEB,
+            "HTTPRoute ns/r {rules: [{backendRefs: [{name: a, port: 80}]}]}",
+            &format!("SecurityPolicy other/p {{targetSelectors: [{selector}], oidc: {{}}}}"),
+            &format!("ReferenceGrant ns/g {{from: [{grantee}], to: [{{kind: HTTPRoute}}]}}"),
+        ]);
+        world.settle("one");
+        let status = &world.get("HTTPRoute", "r")["status"]["parents"][0];
+        assert_eq!(flaws(status), expected, "{from} {granted}");
+    }
+}

@@ -41,6 +41,22 @@ impl Grants {
         })
     }
 
+    /// True if the subject's namespace lets another controller's policy attach to it.
+    pub fn admit(&self, policy: &http_ports::Policy, subject: &http_ports::Subject<'_>) -> bool {
+        let is_from = |it: &Ref| {
+            it.kind.as_deref() == Some(policy.kind.as_str())
+                && it.namespace.as_deref() == Some(policy.namespace.as_str())
+        };
+        let is_to = |it: &Ref| {
+            it.kind.as_deref() == Some(subject.kind)
+                && (it.name.is_empty() || *it.name == *subject.name)
+        };
+        self.0
+            .list_namespace(subject.namespace)
+            .iter()
+            .any(|grant| grant.spec.from.iter().any(is_from) && grant.spec.to.iter().any(is_to))
+    }
+
     /// Adds to `needs` what the reference depends on. It says nothing of whether the object exists.
     pub fn check(
         &self,

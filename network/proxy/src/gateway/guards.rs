@@ -3,7 +3,8 @@
 use http_ports::Subject;
 use kube::api::ObjectMeta;
 
-use super::caches::{Kind, Objects};
+use super::build::Context;
+use super::caches::Kind;
 use super::front::Assembly;
 use super::views::{Gateway, Listener, Route};
 
@@ -12,7 +13,7 @@ const KONG_PLUGINS: &str = "konghq.com/plugins";
 
 /// The reason to close a route at one listener of `assembly.owners[owner]`, with the ways out.
 pub fn closure(
-    objects: &Objects,
+    context: &Context<'_, '_>,
     (assembly, owner): (&Assembly<'_>, usize),
     listener: &Listener,
     (kind, route): (Kind, &Route),
@@ -20,12 +21,23 @@ pub fn closure(
     let has_plugins = |metadata: &ObjectMeta| {
         metadata.annotations.as_ref().is_some_and(|all| all.contains_key(KONG_PLUGINS))
     };
-    if assembly.gateway.spec.gateway_class_name.contains("kong") && has_plugins(&route.metadata) {
+    let has_service_with_plugins = || {
+        let services = &context.pass.objects.sources.services;
+        let home = route.metadata.namespace.as_deref().unwrap_or_default();
+        let backends = route.spec.rules.iter().flat_map(|rule| rule.backend_refs.iter());
+        backends
+            .filter_map(|backend| services.get(&backend.target.key(home)))
+            .any(|service| has_plugins(&service.metadata))
+    };
+    if assembly.gateway.spec.gateway_class_name.contains("kong")
+        && (has_plugins(&route.metadata) || has_service_with_plugins())
+    {
         return Some(format!(
             "the built-in proxy cannot run the plugins of {KONG_PLUGINS}, which may guard this route; install Kong, \
-             or remove the annotation to serve the route without them"
+             or remove the annotation from the route and its Services to serve it without them"
         ));
     }
+    let objects = context.objects;
     if objects.guards.is_empty() {
         return None;
     }
@@ -41,8 +53,11 @@ pub fn closure(
         own => own,
     };
     let guard = objects.guards.iter().find(|guard| {
-        subjects.iter().any(|subject| guard.applies_to(subject))
-            && hostnames.iter().any(|hostname| guard.concerns(hostname))
+        let applies = |subject: &Subject<'_>| {
+            guard.applies_to(subject)
+                || guard.selects_across_namespaces(subject) && objects.grants.admit(guard, subject)
+        };
+        subjects.iter().any(applies) && hostnames.iter().any(|hostname| guard.concerns(hostname))
     })?;
     Some(format!(
         "the built-in proxy cannot enforce the {} {}/{}, which guards this route; let the controller of that kind \
