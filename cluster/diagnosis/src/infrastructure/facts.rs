@@ -26,6 +26,11 @@ impl Infrastructure {
         self.servers.iter().filter(|server| server.contact == Contact::Answered)
     }
 
+    /// That of the server which has run longest.
+    pub(crate) fn uptime(&self) -> Option<std::time::Duration> {
+        self.answered().map(|server| super::findings::span(server.started, server.time)).max()
+    }
+
     /// The local process comes last, because it may be one of the servers.
     pub(super) fn processes(&self) -> impl Iterator<Item = &Server> {
         self.answered().chain(&self.local)

@@ -95,8 +95,10 @@ impl Case<'_> {
         let age = |kind| since(condition(self.pod, kind), "/lastTransitionTime", self.context.now);
         let has_run =
             statuses(self.pod).any(|status| status["lastState"]["terminated"].is_object());
-        let ages = [age("Ready"), age("PodReadyToStartContainers").filter(|_| has_run)];
-        let waited = ages.into_iter().flatten().fold(waited, Duration::min);
+        // `down` has changed both conditions, and the time since then is no wait.
+        let anew = [age("PodReadyToStartContainers"), self.context.state.infrastructure.uptime()];
+        let anew = anew.into_iter().flatten().filter(|_| has_run);
+        let waited = anew.chain(age("Ready")).fold(waited, Duration::min);
         let reasons = [
             "FailedMount",
             "FailedAttachVolume",
