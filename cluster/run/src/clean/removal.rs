@@ -72,7 +72,10 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     let ended = match runtime_dir {
         Some(runtime_dir) => {
             let data_dir = files::parent(runtime_dir).to_owned();
-            base::task::spawn_blocking(move || run_isolated::sweep(&data_dir)).await?;
+            // By now, the running nodes of an isolated cluster may have the directory.
+            if !data_dir::is_isolated(&data_dir) || data_dir::is_temporary(&data_dir) {
+                base::task::spawn_blocking(move || run_isolated::sweep(&data_dir)).await?;
+            }
             run_data_plane::await_orphans(runtime_dir).await;
             run_data_plane::end(runtime_dir).await
         }

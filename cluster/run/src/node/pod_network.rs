@@ -32,6 +32,13 @@ impl PodNetwork {
         Ok(())
     }
 
+    /// True if the host uses nothing in its range, not even for this network's own bridge. Starts no thread.
+    pub(crate) fn is_unused(&self) -> anyhow::Result<bool> {
+        let mut used = run_process::host::runtime::block_on(routes())?;
+        used.extend(needed::ranges(&needed::configured()));
+        Ok(self.is_free(&used))
+    }
+
     /// Returns the network of a data directory, with its bridge up.
     ///
     /// Chooses a new range if the persisted one was taken while the cluster was down, and a new tag for a copy.
