@@ -30,9 +30,8 @@ async fn pods_run_for_real() {
     }
     let files = tempfile::tempdir().expect("a directory");
     let cidr = POD_CIDR.parse().expect("a network");
-    let name = format!("pods-{}", std::process::id());
     let shim = tests::built("examples/test-shim");
-    let config = ContainersConfig::new(files.path(), name, cidr, cidr, shim);
+    let config = ContainersConfig::new(files.path(), tests::free_tag(), cidr, cidr, shim);
     let runtime: Arc<dyn Runtime> = Containers::open(config).await.expect("a runtime");
     let cluster = Cluster::with(runtime.clone()).await;
     let kubelet = cluster.kubelet().await;

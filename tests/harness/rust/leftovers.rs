@@ -11,6 +11,18 @@ pub fn tag(data_dir: &Path) -> Option<String> {
     Some(network["cluster_id"].as_str()?.to_owned())
 }
 
+/// A cluster id for a test that chooses its own. There are so few that a hash may hit that of another test, which
+/// runs or has left its cgroup. The reservation holds only in the caller's network namespace.
+pub fn free_tag() -> String {
+    // Ends, because each round uses up a number.
+    loop {
+        let tag = format!("{:04x}", crate::reserve("tag", 0x1000..0x9000));
+        if cgroups(&format!("coracle-{tag}")).is_empty() {
+            return tag;
+        }
+    }
+}
+
 /// Everything found, one line each.
 pub fn leftovers(data_dir: &Path, tag: &str) -> Vec<String> {
     let group = format!("coracle-{tag}");

@@ -34,7 +34,7 @@ pub use cluster::{Cluster, Up, built, coracle, give_to_nobody, install};
 pub use containerd::Containerd;
 pub use host::{Namespace, ip};
 pub use http::{Proxy, Response, get, request};
-pub use leftovers::{container_processes, leftovers, sharing_users_with, shims, tag};
+pub use leftovers::{container_processes, free_tag, leftovers, sharing_users_with, shims, tag};
 pub use member::{await_member, start_member, start_single_member};
 pub use needs::{
     cannot_run, require_cni_plugins, require_etcd, require_root, require_tool,

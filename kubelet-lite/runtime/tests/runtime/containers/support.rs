@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use container_runtime::containers::{Containers, ContainersConfig};
@@ -13,8 +12,6 @@ use runtime_contract::{
 /// Timeout of every wait; long enough for a loaded machine.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 pub const HELLO: &str = "coracle/hello:1";
-
-static CLUSTERS: AtomicU32 = AtomicU32::new(0);
 
 pub struct Node {
     pub runtime: Slot,
@@ -46,13 +43,12 @@ impl Node {
         }
         let directory = tempfile::tempdir().expect("a temporary directory");
         // Documentation ranges (198.18.0.0/15), one /24 for each runtime of each test process.
-        let number = CLUSTERS.fetch_add(1, Ordering::Relaxed);
         let octet = tests::reserve("pod range", 0..512);
         let cidr = format!("198.{}.{}.0/24", 18 + octet / 256, octet % 256);
         let cidr = cidr.parse().expect("a network");
         let config = ContainersConfig::new(
             directory.path().join(name),
-            format!("test-{}-{number}", std::process::id()),
+            tests::free_tag(),
             cidr,
             cidr,
             shim_program(),
