@@ -1,9 +1,14 @@
 //! The kinds by which other controllers of Gateway API keep clients out.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// The end of the groups of Istio.
 pub(crate) const ISTIO: &str = ".istio.io";
+/// The group of Kong's plugins.
+pub(crate) const KONG: &str = "configuration.konghq.com";
+/// Those of its plugins that only observe requests, beside its logs.
+const KONG_OBSERVERS: [&str; 7] =
+    ["correlation-id", "datadog", "opentelemetry", "prometheus", "statsd", "syslog", "zipkin"];
 /// Parts of the names, in lower case, of fields that keep clients out.
 const GUARD_FIELDS: [&str; 5] = ["auth", "jwt", "oidc", "rbac", "acl"];
 /// The same for the filters of Envoy.
@@ -14,12 +19,12 @@ pub struct GuardKind {
     pub group: &'static str,
     pub kind: &'static str,
     pub plural: &'static str,
-    /// True for a spec that keeps some clients out.
+    /// True for a spec that keeps some clients out. A plugin of Kong has only its name in that place.
     test: fn(&Value) -> bool,
 }
 
 /// The proxy watches those that are defined. The role `coracle:gateway` has to list each.
-pub static GUARD_KINDS: [GuardKind; 11] = [
+pub static GUARD_KINDS: [GuardKind; 12] = [
     kind("security.istio.io", "AuthorizationPolicy", "authorizationpolicies", denies),
     kind("security.istio.io", "RequestAuthentication", "requestauthentications", has_guard_field),
     kind("extensions.istio.io", "WasmPlugin", "wasmplugins", has_guard_phase),
@@ -42,6 +47,10 @@ pub static GUARD_KINDS: [GuardKind; 11] = [
     }),
     kind("kuadrant.io", "AuthPolicy", "authpolicies", |_| true),
     kind("microgateway.airlock.com", "AccessControlPolicy", "accesscontrolpolicies", |_| true),
+    // Users write plugins of their own, so an unknown name may be a login.
+    kind(KONG, "KongClusterPlugin", "kongclusterplugins", |name| {
+        !name.as_str().is_some_and(|name| name.ends_with("-log") || KONG_OBSERVERS.contains(&name))
+    }),
 ];
 
 const fn kind(
@@ -61,7 +70,7 @@ impl GuardKind {
     pub(crate) fn guards(&self, object: &Value) -> bool {
         let is_dry_run = self.group.ends_with(ISTIO)
             && object["metadata"]["annotations"]["istio.io/dry-run"] == "true";
-        !is_dry_run && (self.test)(&object["spec"])
+        !is_dry_run && (self.test)(object.get("plugin").unwrap_or(&object["spec"]))
     }
 }
 
@@ -70,7 +79,7 @@ fn denies(spec: &Value) -> bool {
     let rules = spec["rules"].as_array().map(Vec::as_slice).unwrap_or_default();
     match spec["action"].as_str().unwrap_or("ALLOW") {
         "AUDIT" => false,
-        "ALLOW" => !rules.iter().any(|rule| rule.as_object().is_some_and(|it| it.is_empty())),
+        "ALLOW" => !rules.iter().any(|rule| rule.as_object().is_some_and(Map::is_empty)),
         _ => !rules.is_empty(),
     }
 }
@@ -89,7 +98,7 @@ fn has_guard_field(spec: &Value) -> bool {
 fn adds_guard_filter(spec: &Value) -> bool {
     spec["configPatches"].as_array().into_iter().flatten().any(|patch| {
         let is_for_sidecars =
-            patch["match"]["context"].as_str().is_some_and(|it| it.starts_with("SIDECAR"));
+            patch["match"]["context"].as_str().is_some_and(|name| name.starts_with("SIDECAR"));
         let added = patch["patch"].to_string();
         !is_for_sidecars && GUARD_FILTERS.iter().any(|filter| added.contains(filter))
     })
@@ -130,6 +139,12 @@ mod tests {
         ] {
             let known = GUARD_KINDS.iter().find(|known| known.kind == kind).unwrap();
             assert_eq!(known.guards(&json!({"spec": spec})), expected, "{kind} {spec}");
+        }
+        let kong = GuardKind::find(KONG, "KongClusterPlugin").unwrap();
+        for (plugin, expected) in
+            [("key-auth", true), ("own", true), ("prometheus", false), ("file-log", false)]
+        {
+            assert_eq!(kong.guards(&json!({"plugin": plugin})), expected, "{plugin}");
         }
         let dry_run = json!({"metadata": {"annotations": {"istio.io/dry-run": "true"}}});
         assert!(!GUARD_KINDS[0].guards(&dry_run));

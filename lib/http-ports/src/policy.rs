@@ -1,8 +1,11 @@
 //! A policy that another controller attaches to objects of Gateway API, and the objects to which it applies.
 
+use std::fmt;
+
+use objects::selector::{LabelSelector, Requirement};
 use serde_json::Value;
 
-use crate::guard_kinds::{GuardKind, ISTIO};
+use crate::guard_kinds::{GuardKind, ISTIO, KONG};
 
 const GATEWAY_API: [&str; 2] = ["gateway.networking.k8s.io", "gateway.networking.x-k8s.io"];
 /// The end of the labels that name the Gateway on the pods which Istio runs for it.
@@ -14,11 +17,12 @@ const GUARD_WORDS: [&str; 3] = ["Auth", "Security", "AccessPolicy"];
 
 /// A policy that the built-in proxy does not carry out.
 ///
-/// Where its reach is in doubt, it is taken to apply: a selector of namespaces selects all, and of a guard's rules only
-/// the hosts count.
+/// A policy whose reach is in doubt is taken to apply: a selector of namespaces selects all, as does an invalid one,
+/// and of a guard's rules only the hosts count.
 #[derive(Clone, Debug)]
 pub struct Policy {
     pub kind: String,
+    /// Empty for a kind without namespaces.
     pub namespace: String,
     pub name: String,
     pub effect: Effect,
@@ -61,13 +65,14 @@ enum Target {
     },
     Selected {
         kind: String,
-        labels: Labels,
-        expressions: Vec<Value>,
+        selector: LabelSelector,
         /// True if it selects in other namespaces too.
         is_wide: bool,
     },
     /// The pods that Istio would run for a Gateway.
     Pods(Labels),
+    /// All Gateways that were meant for Kong.
+    Kong,
 }
 
 impl Policy {
@@ -94,12 +99,15 @@ impl Policy {
         let mut targets: Vec<Target> =
             references.iter().filter_map(|one| Target::from_reference(one, &namespace)).collect();
         if is_of_istio && references.is_empty() {
-            let selector = spec.get("workloadSelector").map(|it| &it["labels"]);
+            let selector = spec.get("workloadSelector").map(|pods| &pods["labels"]);
             let labels = labels(selector.unwrap_or(&spec["selector"]["matchLabels"]));
             // Most of Istio's objects have no selector and do not concern a Gateway.
             if effect == Effect::Guard || !labels.is_empty() {
                 targets.push(Target::Pods(labels));
             }
+        }
+        if group == KONG && known.is_some() && object["metadata"]["labels"]["global"] == "true" {
+            targets.push(Target::Kong);
         }
         (!targets.is_empty()).then(|| Self {
             kind: kind.to_owned(),
@@ -111,7 +119,7 @@ impl Policy {
         })
     }
 
-    /// A policy reaches into other namespaces only from Istio's root, so a tenant cannot close another's routes.
+    /// A namespace's policy reaches into others only from Istio's root, so a tenant cannot close another's routes.
     pub fn applies_to(&self, subject: &Subject<'_>) -> bool {
         let is_local = self.namespace == subject.namespace;
         let is_in_reach = is_local || self.namespace == ISTIO_ROOT;
@@ -128,6 +136,7 @@ impl Policy {
             }
             Target::Selected { .. } => is_local && target.selects(subject),
             Target::Pods(labels) => is_in_reach && subject.has_pods_with(labels),
+            Target::Kong => subject.is_for_kong(),
         })
     }
 
@@ -145,10 +154,19 @@ impl Policy {
     }
 }
 
+impl fmt::Display for Policy {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, namespace, name, .. } = self;
+        let slash = if namespace.is_empty() { "" } else { "/" };
+        write!(formatter, "{kind} {namespace}{slash}{name}")
+    }
+}
+
 impl Target {
     fn from_reference(reference: &Value, home: &str) -> Option<Self> {
-        let is_in_group = reference["group"].as_str().is_none_or(|it| GATEWAY_API.contains(&it));
-        let is_local = reference["namespace"].as_str().is_none_or(|it| it == home);
+        let is_in_group =
+            reference["group"].as_str().is_none_or(|group| GATEWAY_API.contains(&group));
+        let is_local = reference["namespace"].as_str().is_none_or(|namespace| namespace == home);
         let kind = reference["kind"].as_str().filter(|_| is_in_group && is_local)?;
         // Experimental kinds have this prefix.
         let kind = kind.trim_start_matches('X').to_owned();
@@ -159,41 +177,38 @@ impl Target {
             }
             None => Self::Selected {
                 kind,
-                labels: labels(&reference["matchLabels"]),
-                expressions: elements(&reference["matchExpressions"]).cloned().collect(),
-                is_wide: reference["namespaces"]["from"].as_str().is_some_and(|it| it != "Same"),
+                selector: LabelSelector::from_object(Some(reference))
+                    .unwrap_or_else(|_| LabelSelector::everything()),
+                is_wide: reference["namespaces"]["from"]
+                    .as_str()
+                    .is_some_and(|from| from != "Same"),
             },
         })
     }
 
     /// The subject's namespace does not count here.
     fn selects(&self, subject: &Subject<'_>) -> bool {
-        let Self::Selected { kind, labels, expressions, .. } = self else { return false };
-        kind == subject.kind
-            && labels.iter().all(|one| subject.has(one))
-            && expressions.iter().all(|one| subject.meets(one))
+        let Self::Selected { kind, selector, .. } = self else { return false };
+        kind == subject.kind && selector.requirements().iter().all(|one| subject.meets(one))
     }
 }
 
 impl Subject<'_> {
+    /// True for a Gateway whose class is named after Kong.
+    pub fn is_for_kong(&self) -> bool {
+        self.class.contains("kong")
+    }
+
     fn has(&self, (key, value): &(String, String)) -> bool {
         self.labels.contains(&(key.as_str(), value.as_str()))
     }
 
     /// No label exempts a Gateway, since it may be one that only its pods have.
-    fn meets(&self, expression: &Value) -> bool {
-        let operator = expression["operator"].as_str().unwrap_or_default();
-        let is_listed =
-            |value: &str| elements(&expression["values"]).any(|it| it.as_str() == Some(value));
-        let is_found = self.labels.iter().any(|&(key, value)| {
-            expression["key"].as_str() == Some(key)
-                && (!operator.ends_with("In") || is_listed(value))
-        });
-        match operator {
-            "In" | "Exists" => is_found,
-            "NotIn" | "DoesNotExist" => !is_found || self.kind == "Gateway",
-            _ => true,
-        }
+    fn meets(&self, requirement: &Requirement) -> bool {
+        let mut own = self.labels.iter().filter(|(key, _)| *key == requirement.key()).peekable();
+        let may_lack_it = self.kind == "Gateway" || own.peek().is_none();
+        (may_lack_it && requirement.matches(None))
+            || own.any(|&(_, value)| requirement.matches(Some(value)))
     }
 
     /// A selector that does not name the Gateway concerns it only if Istio was meant to run it.
@@ -299,7 +314,8 @@ mod tests {
                 class,
                 labels: vec![("team", "a")],
             };
-            let applies = authorization(namespace, &spec).is_some_and(|it| it.applies_to(&gateway));
+            let applies =
+                authorization(namespace, &spec).is_some_and(|policy| policy.applies_to(&gateway));
             assert_eq!(applies, expected, "{namespace} {spec} {class}");
         }
     }
@@ -317,8 +333,10 @@ mod tests {
             ("login", "Exists", "", false),
             ("team", "DoesNotExist", "", false),
             ("public", "DoesNotExist", "", true),
+            ("team", "Above", "b", true),
         ] {
-            let expression = json!({"key": key, "operator": operator, "values": [value]});
+            let values: Vec<&str> = value.split_whitespace().collect();
+            let expression = json!({"key": key, "operator": operator, "values": values});
             let selector = json!({"kind": "HTTPRoute", "matchExpressions": [expression]});
             let policy = authorization("ns", &json!({"targetSelectors": [selector]})).unwrap();
             assert_eq!(policy.applies_to(&route), expected, "{key} {operator} {value}");

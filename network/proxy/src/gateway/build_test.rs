@@ -648,6 +648,28 @@ fn plugins_close_a_route_only_at_a_gateway_for_kong() {
 }
 
 #[test]
+fn a_global_plugin_closes_all_routes_of_a_gateway_for_kong() {
+    for (class, global, name, is_closed) in [
+        ("kong", "true", "key-auth", true),
+        ("kong", "true", "prometheus", false),
+        ("kong", "false", "key-auth", false),
+        ("coracle", "true", "key-auth", false),
+    ] {
+        let mut world = World::of(&[
+            "GatewayClass /kong {controllerName: coracle.io/gateway}",
+            "HTTPRoute ns/r {rules: [{backendRefs: [{name: a, port: 80}]}]}",
+        ]);
+        world.add(WEB)["spec"]["gatewayClassName"] = json!(class);
+        let metadata = json!({"name": "login", "labels": {"global": global}});
+        world.0.push(json!({"kind": "KongClusterPlugin", "metadata": metadata, "plugin": name}));
+        world.settle("one");
+        let status = world.get("HTTPRoute", "r")["status"].to_string();
+        let is_told = status.contains("KongClusterPlugin login, which guards");
+        assert_eq!(is_told, is_closed, "{class} {global} {name}");
+    }
+}
+
+#[test]
 fn plugins_of_a_service_close_the_routes_to_it() {
     let mut world = World::of(&[
         "GatewayClass /kong {controllerName: coracle.io/gateway}",

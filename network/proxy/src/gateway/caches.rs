@@ -141,7 +141,7 @@ impl Feeds {
     fn established(&self, name: &str) -> Option<Arc<Definition>> {
         self.definitions.find("", name).filter(|definition| {
             let mut conditions = definition.status.conditions.iter().flatten();
-            conditions.any(|it| &*it.type_ == "Established" && it.is_true())
+            conditions.any(|condition| &*condition.type_ == "Established" && condition.is_true())
         })
     }
 
@@ -158,8 +158,9 @@ impl Feeds {
         GuardKind { group, kind, plural, .. }: &GuardKind,
     ) -> Option<ApiResource> {
         let definition = self.established(&format!("{plural}.{group}"))?;
-        let served = definition.spec.versions.iter().filter(|it| it.served);
-        let kind = GroupVersionKind::gvk(group, &served.max_by_key(|it| it.storage)?.name, kind);
+        let served = definition.spec.versions.iter().filter(|version| version.served);
+        let kind =
+            GroupVersionKind::gvk(group, &served.max_by_key(|version| version.storage)?.name, kind);
         Some(ApiResource::from_gvk_with_plural(&kind, plural))
     }
 
@@ -183,7 +184,8 @@ impl Feeds {
     where
         K: Resource<DynamicType = ApiResource> + Clone + Debug + Decode + Send + Sync + 'static,
     {
-        let is_new = resource.as_ref().map(|it| it.version.as_str()) != defined.version();
+        let is_new =
+            resource.as_ref().map(|resource| resource.version.as_str()) != defined.version();
         if is_new {
             defined.cache = Cache::of([]);
             defined.feed = None;
@@ -311,7 +313,8 @@ impl Caches {
         for defined in guards {
             let kind = defined.kind;
             feeds.feed(defined, feeds.guard_resource(kind)).await?;
-            all.guards.extend(by_age(&defined.cache).iter().filter_map(|it| guard(kind, it)));
+            all.guards
+                .extend(by_age(&defined.cache).iter().filter_map(|object| guard(kind, object)));
         }
         all.config_maps =
             self.config_maps.follow(&feeds.client, all.named_config_maps(), &feeds.wake).await;

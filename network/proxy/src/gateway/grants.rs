@@ -43,13 +43,13 @@ impl Grants {
 
     /// True if the subject's namespace lets another controller's policy attach to it.
     pub fn admit(&self, policy: &http_ports::Policy, subject: &http_ports::Subject<'_>) -> bool {
-        let is_from = |it: &Ref| {
-            it.kind.as_deref() == Some(policy.kind.as_str())
-                && it.namespace.as_deref() == Some(policy.namespace.as_str())
+        let is_from = |reference: &Ref| {
+            reference.kind.as_deref() == Some(policy.kind.as_str())
+                && reference.namespace.as_deref() == Some(policy.namespace.as_str())
         };
-        let is_to = |it: &Ref| {
-            it.kind.as_deref() == Some(subject.kind)
-                && (it.name.is_empty() || *it.name == *subject.name)
+        let is_to = |reference: &Ref| {
+            reference.kind.as_deref() == Some(subject.kind)
+                && (reference.name.is_empty() || *reference.name == *subject.name)
         };
         self.0
             .list_namespace(subject.namespace)

@@ -29,7 +29,7 @@ pub fn closure(
             .filter_map(|backend| services.get(&backend.target.key(home)))
             .any(|service| has_plugins(&service.metadata))
     };
-    if assembly.gateway.spec.gateway_class_name.contains("kong")
+    if parent(Kind::Gateway, assembly.gateway).is_for_kong()
         && (has_plugins(&route.metadata) || has_service_with_plugins())
     {
         return Some(format!(
@@ -60,9 +60,8 @@ pub fn closure(
         subjects.iter().any(applies) && hostnames.iter().any(|hostname| guard.concerns(hostname))
     })?;
     Some(format!(
-        "the built-in proxy cannot enforce the {} {}/{}, which guards this route; let the controller of that kind \
-         serve the Gateway, or delete the policy to serve the route without a guard",
-        guard.kind, guard.namespace, guard.name
+        "the built-in proxy cannot enforce the {guard}, which guards this route; let the controller of that kind \
+         serve the Gateway, or delete the policy to serve the route without a guard"
     ))
 }
 

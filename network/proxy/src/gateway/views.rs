@@ -20,7 +20,8 @@ pub type List<T> = Box<[T]>;
 pub struct Object<Spec, Status> {
     #[serde(deserialize_with = "client::light::light_metadata")]
     pub metadata: ObjectMeta,
-    #[serde(default)]
+    /// A plugin of Kong has none, and its name stands here.
+    #[serde(default, alias = "plugin")]
     pub spec: Spec,
     #[serde(default)]
     pub status: Status,
