@@ -69,6 +69,26 @@ fn only_a_first_start_fails_on_a_manifest_and_later_ones_follow_the_files() {
     assert!(has(&cluster, "fixed", "2") && has(&cluster, "tab", "1") && has(&cluster, "new", "2"));
 }
 
+#[test]
+fn a_manifest_waits_for_the_deletion_of_the_former_object() {
+    let folder = tempfile::tempdir().expect("a directory");
+    write_map(folder.path(), "map", "1");
+    let cluster = Up::bare().arg(format!("--apply={}", folder.path().display())).start();
+    let set_finalizers = |list: Value| {
+        let patch = json!({"metadata": {"finalizers": list}}).to_string();
+        cluster.kubectl(&["patch", "configmap", "map", "--type=merge", "-p", &patch]).ok();
+    };
+    let value = || cluster.field(&["--ignore-not-found", "configmap", "map"], "{.data.k}");
+    set_finalizers(json!(["example.com/slow"]));
+    cluster.kubectl(&["delete", "configmap", "map", "--wait=false"]).ok();
+
+    write_map(folder.path(), "map", "2");
+    await_faults(&cluster, &["ManifestRefused"]);
+    assert_eq!(value(), "1");
+    set_finalizers(Value::Null);
+    eventually("the manifest is applied", || value() == "2");
+}
+
 /// Needs root.
 #[test]
 fn a_missing_or_damaged_archive_is_loaded_once_it_is_mended() {

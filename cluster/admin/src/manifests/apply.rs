@@ -1,7 +1,7 @@
 //! Server-side apply of manifests.
 //!
 //! An object may need another one to take effect first: a definition to be served, a namespace to get its account,
-//! a webhook's pod to run. Such objects are tried again in rounds.
+//! a webhook's pod to run, a former one of its name to go. Such objects are tried again in rounds.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use anyhow::bail;
 use base::task::BoxFuture;
 use client::Connector;
 use kube::Client;
-use kube::api::{Patch, PatchParams, Request};
+use kube::api::{GetParams, Patch, PatchParams, Request};
 use kube::core::Status;
 use objects::Identity;
 use objects::fields::{flag, items, text, text_or};
@@ -156,8 +156,12 @@ async fn apply_one(
             false => Failure::Final(format!("{reason}; fix it, or add its definition")),
         });
     };
-    let request = Request::new(list).patch(
-        text(object, "metadata.name"),
+    let (list, name) = (Request::new(list), text(object, "metadata.name"));
+    if is_being_deleted(client, &list, name).await {
+        return Err(Failure::Passing(format!("the former {kind} {name} is still being deleted")));
+    }
+    let request = list.patch(
+        name,
         &PatchParams::apply(FIELD_MANAGER).force().validation_strict(),
         &Patch::Apply(object),
     );
@@ -168,6 +172,13 @@ async fn apply_one(
         .insert("kubectl-command", http::HeaderValue::from_static("apply manifests"));
     client.request_text(request).await?;
     Ok(())
+}
+
+/// The API would accept a manifest for such an object, and then delete the result. Errors are left to the write.
+async fn is_being_deleted(client: &Client, list: &Request, name: &str) -> bool {
+    let Ok(request) = list.get_metadata(name, &GetParams::default()) else { return false };
+    let found = client.request::<Value>(request).await;
+    found.is_ok_and(|found| !text(&found, "metadata.deletionTimestamp").is_empty())
 }
 
 pub fn client_of(connector: &Connector) -> Client {

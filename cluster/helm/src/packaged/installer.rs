@@ -82,12 +82,14 @@ impl Packaged {
         self.k3s.has(K3sPart::Traefik) || self.k3s.has(K3sPart::MetricsServer)
     }
 
-    /// Returns once manifests can have Traefik's kinds, with a note for the output of the start.
+    /// Returns once manifests can have Traefik's kinds, with a note for the output of the start. `removed` is cancelled
+    /// once a disabled Traefik has been uninstalled, which may be later.
     pub fn start(
         self,
         stage: &Stage,
         client: Client,
         reporter: Reporter,
+        removed: CancellationToken,
     ) -> BoxFuture<'_, Option<String>> {
         Box::pin(async move {
             if !self.k3s.is_used() {
@@ -115,6 +117,7 @@ impl Packaged {
                     reporter,
                     defined: defined.clone(),
                     has_kinds: CancellationToken::new(),
+                    removed,
                 };
                 if wants_metrics {
                     stage.job(METRICS_PART, installer.clone(), |installer, stop| {
@@ -140,6 +143,7 @@ struct Installer {
     defined: CancellationToken,
     /// Cancelled once Traefik's kinds are defined.
     has_kinds: CancellationToken,
+    removed: CancellationToken,
 }
 
 impl Installer {
@@ -239,9 +243,6 @@ impl Installer {
     }
 
     /// The chart of its kinds stays, because their removal would delete the user's routes.
-    ///
-    /// The start waits for the end of the uninstallation. A manifest may have a HelmChart of the same name, which would
-    /// otherwise be applied to the one that is being deleted, and go with it.
     async fn remove_traefik(&self) -> kube::Result<()> {
         let path = path(NAMESPACE, TRAEFIK);
         while let Some(chart) = self.get(&path).await?.filter(is_packaged_traefik) {
@@ -253,6 +254,7 @@ impl Installer {
             }
             tokio::time::sleep(REMOVAL_PAUSE).await;
         }
+        self.removed.cancel();
         Ok(())
     }
 

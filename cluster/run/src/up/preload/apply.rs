@@ -27,6 +27,9 @@ pub struct Follower {
     pub defines_charts: bool,
     /// Cancelled once each file has been tried.
     pub tried: CancellationToken,
+    /// Cancelled if k3s's Traefik is uninstalled after the start. helm deletes by name, and so also the objects of a
+    /// user's own Traefik that were applied meanwhile.
+    pub late_removal: Option<CancellationToken>,
 }
 
 impl Follower {
@@ -53,13 +56,16 @@ impl Follower {
         tracker.keep_refused(refused);
     }
 
-    pub async fn run(self, mut tracker: Tracker) -> anyhow::Result<()> {
+    pub async fn run(mut self, mut tracker: Tracker) -> anyhow::Result<()> {
         let (mut retried, mut pruner) = (Instant::now(), Pruner::open(&self.data_dir));
         let client = client_of(&self.connector);
         loop {
             let is_retry_due = retried.elapsed() >= RETRY_INTERVAL;
             if is_retry_due {
                 tracker.forget_unreadable();
+            }
+            if self.late_removal.take_if(|removal| removal.is_cancelled()).is_some() {
+                tracker.forget_all();
             }
             let changed;
             (changed, tracker) =

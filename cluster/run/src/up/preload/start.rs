@@ -189,7 +189,9 @@ impl Preload {
                 .await;
         }
         let client = manifests::client_of(&cluster.connector);
-        let note = packaged.start(stage, client, reporter.clone()).await;
+        let removed = CancellationToken::new();
+        let note = packaged.start(stage, client, reporter.clone(), removed.clone()).await;
+        let late_removal = (!removed.is_cancelled()).then_some(removed);
         if !tracker.has_paths() {
             return Ok(faults.notes().into_iter().chain(note).collect());
         }
@@ -216,6 +218,7 @@ impl Preload {
             data_dir,
             defines_charts: wants_helm != Some(false),
             tried: tried.clone(),
+            late_removal,
         };
         stage.part(super::apply::PART, (follower, tracker), |(follower, tracker), stop| {
             stop.run_until_cancelled_owned(follower.run(tracker))

@@ -142,6 +142,11 @@ impl Tracker {
         all
     }
 
+    /// Has all files applied again.
+    pub fn forget_all(&mut self) {
+        self.files.values_mut().for_each(|file| file.versions.forget());
+    }
+
     /// Has the files with faults read again: an error of their disk passes without a change to them.
     pub fn forget_unreadable(&mut self) {
         let unreadable = self.files.values_mut().filter(|file| file.fault.is_some());
