@@ -96,6 +96,7 @@ fn a_cluster_of_up_stays_one_after_a_refused_server_and_admits_no_agent() {
     shell.ok("coracle down");
     refuses("--token-auth-file /missing", "/missing");
     refuses("--cluster-cidr 10.9.0.0/16", "leave out --cluster-cidr");
+    refuses("--service-cluster-ip-range 10.8.0.0/16", "this cluster's Services have");
     shell.ok("coracle start; coracle node add; coracle down");
     refuses("", "has additional nodes");
 }

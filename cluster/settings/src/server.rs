@@ -23,7 +23,19 @@ pub struct ServerSettings {
 
 fn for_server(flag: clap::Arg) -> clap::Arg {
     const CONFIG: &str = "The cluster's settings as a coracle.yaml, or in kind's or k3s's format, - for standard input; flags override it";
-    if Key::from_flag(&flag) == key!("config") { flag.help(CONFIG) } else { flag }
+    // `ServerFlags::check` refuses these.
+    let of_one_process = [
+        key!("ephemeral"),
+        key!("memory"),
+        key!("no-etcd-listener"),
+        key!("registry"),
+        key!("registry-port"),
+    ];
+    match Key::from_flag(&flag) {
+        key if key == key!("config") => flag.help(CONFIG),
+        key if of_one_process.contains(&key) => flag.hide(true),
+        _ => flag,
+    }
 }
 
 impl OfRole for ServerSettings {

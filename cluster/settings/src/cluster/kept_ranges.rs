@@ -62,6 +62,15 @@ impl RangeOption {
         }
     }
 
+    /// The same for a stopped cluster, by the ranges of its last start.
+    pub fn check_against_last(&self) -> anyhow::Result<()> {
+        let last = self.kept.unwrap_or(SERVICE_CIDR.into());
+        match self.service_cluster_ip_range {
+            Some(given) if given.primary() != last.primary() => bail!(other_ranges(last)),
+            _ => Ok(()),
+        }
+    }
+
     /// Compares the ranges with the cluster's, and keeps them for the next start.
     pub fn confirm(&self, data_dir: &Path, server: &ApiServer) -> anyhow::Result<()> {
         // Earlier releases let a cluster serve with the default range in place of its own. An upgrade must not stop it.
