@@ -186,8 +186,7 @@ impl Running {
             fired: faults.fired(),
             idle: faults.idle(),
             sites: faults.sites(),
-            has_held: faults.polls.has_held(),
-            has_held_in_vain: faults.polls.has_held_in_vain(),
+            holds: faults.polls.holds(),
             report,
             ..Outcome::default()
         }

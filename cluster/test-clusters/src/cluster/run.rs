@@ -100,10 +100,9 @@ impl RunArguments {
         let controller = self.controller.as_deref().map(|line| Controller::new(line, output));
         let (mut controller, crashes) = controller.transpose()?.unzip();
         let faults = Faults::new(plan.controller().user, crashes);
-        trial
-            .and_then(|trial| trial.order.patience)
-            .into_iter()
-            .for_each(|it| faults.polls.be_patient(it));
+        if let Some(patience) = trial.and_then(|trial| trial.order.patience.clone()) {
+            faults.polls.be_patient(patience);
+        }
         let setup = Setup { faults, ..plan.setup(scratch.path()) };
         let mut outcome = runtime::serve_small(async {
             let cluster = TestCluster::start(plan, setup).await?;

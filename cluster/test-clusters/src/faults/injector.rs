@@ -292,6 +292,7 @@ impl Injector for Faults {
     }
 
     async fn stored(&self, request: &Request) -> Option<Status> {
+        self.polls.note_written(request);
         let hits = self.meet_sparing(&[Occasion::Stored], request).await;
         hits.iter().for_each(|rule| self.fire(rule.clone(), request));
         let has = |fault| hits.iter().any(|rule| rule.fault == fault);

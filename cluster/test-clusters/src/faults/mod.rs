@@ -13,6 +13,6 @@ mod shrink;
 pub use self::draw::draw;
 pub use self::injector::{Crash, Faults, Fired, Site, Surroundings};
 pub use self::pace::{MAX_INTERVAL, Pace};
-pub use self::polls::Patience;
+pub use self::polls::{Hold, Patience};
 pub use self::rule::{Fault, FaultRule, Occasion};
 pub use self::shrink::shrink;

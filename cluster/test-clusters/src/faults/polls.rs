@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use apiserver::intercept::Request;
 use serde::{Deserialize, Serialize};
@@ -44,20 +44,30 @@ pub struct Polls {
 }
 
 /// The waits of a run that tells a late controller from a broken one.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Patience {
     /// Longest wait for the controller to recover.
     pub limit: Duration,
     /// A poll is held once the test has repeated it for this long.
     pub hold_after: Option<Duration>,
-    /// The first so many polls that last as long are not held. They only check that nothing changes.
-    pub spared: usize,
+    /// The waits that are not held, because that would only delay the test.
+    pub spared: BTreeSet<usize>,
 }
 
 impl Patience {
     pub fn shortest_hold(&self) -> Duration {
         RECOVERY.min(self.limit)
     }
+}
+
+/// A poll that was held.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Hold {
+    /// The number of its wait among those that have lasted for `hold_after`. It names the wait in the next replay.
+    pub wait: usize,
+    pub began: SystemTime,
+    /// True if no polled resource was written meanwhile, so that the hold has only delayed the test.
+    pub is_idle: bool,
 }
 
 #[derive(Default)]
@@ -78,8 +88,9 @@ struct State {
     awaited: Option<Instant>,
     /// True from a crash to the controller's next request, but for Leases.
     is_down: bool,
-    has_held_in_vain: bool,
-    spared: usize,
+    holds: Vec<Hold>,
+    /// Number of the waits that have lasted for `hold_after`.
+    long_waits: usize,
     /// Time of the last write to a resource that the test was polling.
     news: Option<Instant>,
 }
@@ -92,7 +103,8 @@ struct Series {
     previous: Instant,
     last: Instant,
     last_by_pace: Duration,
-    is_spared: bool,
+    /// Set once it has lasted for `hold_after`.
+    number: Option<usize>,
 }
 
 /// A repeated read.
@@ -136,8 +148,9 @@ impl Polls {
         if request.is_component || patience.hold_after.is_none_or(|after| poll.waited < after) {
             return;
         }
-        let is_first = !self.has_held();
-        let Some(previous) = self.state().begin_hold(request, patience.spared) else { return };
+        let Some((index, previous)) = self.state().begin_hold(request, &patience.spared) else {
+            return;
+        };
         let _held = self.held.subscribe();
         self.begin_wait();
         let begun = Instant::now();
@@ -145,8 +158,18 @@ impl Polls {
             sleep(CHECK_INTERVAL).await;
         }
         let mut state = self.state();
-        state.has_held_in_vain |= is_first && state.news.is_none_or(|at| at < previous);
-        state.reads.remove(&key(request));
+        let is_idle = state.news.is_none_or(|at| at < previous);
+        state.holds[index].is_idle = is_idle;
+        if let Some(series) = state.reads.get_mut(&key(request)) {
+            series.first = Instant::now();
+            // After news the test begins another wait. Otherwise this one goes on, as it would if it were spared.
+            series.number.take_if(|_| !is_idle);
+        }
+    }
+
+    /// A write that a fault has delayed is news only now.
+    pub fn note_written(&self, request: &Request) {
+        self.state().note_news(request, Instant::now());
     }
 
     /// A controller may see in its cache that a write was stored, and so need not repeat it.
@@ -166,11 +189,8 @@ impl Polls {
         self.state().held_since.is_some()
     }
 
-    /// True if no polled resource was written during the first hold, which has then only delayed the test.
-    ///
-    /// Later holds do not count: a replay spares the first polls, and would take a useful hold away.
-    pub fn has_held_in_vain(&self) -> bool {
-        self.state().has_held_in_vain
+    pub fn holds(&self) -> Vec<Hold> {
+        self.state().holds.clone()
     }
 
     pub fn is_down(&self) -> bool {
@@ -205,17 +225,21 @@ impl Polls {
 }
 
 impl State {
-    /// Returns the time of the poll before this one, unless this one is among the first `spared`.
-    fn begin_hold(&mut self, request: &Request, spared: usize) -> Option<Instant> {
+    /// Returns the index of the hold and the time of the poll before it, unless this wait is spared.
+    fn begin_hold(
+        &mut self,
+        request: &Request,
+        spared: &BTreeSet<usize>,
+    ) -> Option<(usize, Instant)> {
         let series = self.reads.get_mut(&key(request))?;
-        if !series.is_spared && self.spared < spared {
-            (series.is_spared, self.spared) = (true, self.spared + 1);
-        }
-        if series.is_spared {
+        let wait = *series.number.get_or_insert(self.long_waits);
+        self.long_waits = self.long_waits.max(wait + 1);
+        if spared.contains(&wait) {
             return None;
         }
         self.held_since = Some(self.pace.now);
-        Some(series.previous)
+        self.holds.push(Hold { wait, began: SystemTime::now(), is_idle: false });
+        Some((self.holds.len() - 1, series.previous))
     }
 
     fn note_news(&mut self, request: &Request, now: Instant) {
@@ -278,7 +302,7 @@ impl State {
             previous: now,
             last: now,
             last_by_pace: self.pace.now,
-            is_spared: false,
+            number: None,
         };
         self.reads.insert(key(request), series);
         None
@@ -289,6 +313,16 @@ impl State {
 mod tests {
     use super::*;
     use crate::faults::rule::tests::request;
+
+    fn patient(hold_after: u64, spared: &[usize]) -> Polls {
+        let polls = Polls::default();
+        polls.be_patient(Patience {
+            limit: Duration::from_secs(70),
+            hold_after: Some(Duration::from_secs(hold_after)),
+            spared: spared.iter().copied().collect(),
+        });
+        polls
+    }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_repeated_read_shows_that_the_test_waits() {
@@ -319,9 +353,7 @@ mod tests {
     async fn only_a_late_poll_is_held_until_the_failed_request_has_come_again_or_the_patience_ends()
     {
         for (reads, retry, expected) in [(3, 20, 3), (4, 20, 26), (4, 100, 74)] {
-            let (polls, begun) = (Polls::default(), Instant::now());
-            let hold_after = Some(Duration::from_secs(3));
-            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared: 0 });
+            let (polls, begun) = (patient(3, &[]), Instant::now());
             polls.note_fault(&request("update", ""), true);
             let test = async {
                 for _ in 0..reads {
@@ -341,8 +373,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_rare_read_is_a_poll_unless_the_test_was_busy_meanwhile() {
         for is_busy in [false, true] {
-            let (polls, hold_after) = (Polls::default(), Some(Duration::from_secs(7)));
-            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared: 0 });
+            let polls = patient(7, &[]);
             polls.admit(&request("get", ""), true).await;
             for _ in 0..10 {
                 sleep(Duration::from_secs(1)).await;
@@ -356,43 +387,47 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_hold_is_in_vain_unless_a_polled_resource_is_written() {
-        for (verb, spared, expected) in
-            [("update", 0, (true, false)), ("watch", 0, (true, true)), ("watch", 1, (false, false))]
-        {
-            let (polls, hold_after) = (Polls::default(), Some(Duration::from_secs(1)));
-            polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared });
+    async fn each_hold_is_idle_unless_a_polled_resource_is_written() {
+        for (verb, spared, expected) in [
+            ("update", vec![], vec![(0, false), (1, true)]),
+            ("watch", vec![], vec![(0, true), (1, true)]),
+            ("update", vec![1], vec![(0, false)]),
+            ("watch", vec![0], vec![(1, true)]),
+        ] {
+            let polls = patient(1, &spared);
             let test = async {
-                for _ in 0..3 {
-                    polls.admit(&request("get", ""), true).await;
+                for step in ["get", "get", "update", "get", "get"] {
+                    polls.admit(&request(step, ""), true).await;
                     sleep(Duration::from_secs(1)).await;
                 }
             };
             let controller = async {
-                sleep(Duration::from_secs(5)).await;
+                sleep(Duration::from_secs(2)).await;
                 polls.admit(&request(verb, ""), false).await;
             };
             tokio::join!(test, controller);
-            assert_eq!((polls.has_held(), polls.has_held_in_vain()), expected, "{verb} {spared}");
+            let holds: Vec<_> =
+                polls.holds().iter().map(|hold| (hold.wait, hold.is_idle)).collect();
+            assert_eq!(holds, expected, "{verb} {spared:?}");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_idle_hold_after_a_useful_one_does_not_count() {
-        let (polls, hold_after) = (Polls::default(), Some(Duration::from_secs(1)));
-        polls.be_patient(Patience { limit: Duration::from_secs(70), hold_after, spared: 0 });
+    async fn a_delayed_write_is_news_when_it_is_stored() {
+        let (polls, write) = (patient(1, &[]), request("update", ""));
+        polls.admit(&write, false).await;
         let test = async {
-            for _ in 0..4 {
-                polls.admit(&request("get", ""), true).await;
+            for _ in 0..2 {
                 sleep(Duration::from_secs(1)).await;
+                polls.admit(&request("get", ""), true).await;
             }
         };
-        let controller = async {
-            sleep(Duration::from_secs(2)).await;
-            polls.admit(&request("update", ""), false).await;
+        let server = async {
+            sleep(Duration::from_secs(3)).await;
+            polls.note_written(&write);
         };
-        tokio::join!(test, controller);
-        assert_eq!((polls.has_held(), polls.has_held_in_vain()), (true, false));
+        tokio::join!(test, server);
+        assert!(!polls.holds()[0].is_idle);
     }
 
     #[tokio::test(start_paused = true)]

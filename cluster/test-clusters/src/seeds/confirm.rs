@@ -3,14 +3,15 @@
 //! A patient replay is the run that failed, up to the moment at which that run gave up. Only then does it wait. So
 //! a replay that passes without having waited proves nothing, and is tried again.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::examine::Suspect;
 use super::judge::Harm;
 use super::search::Search;
 use super::trial::{Finished, Order, Outcome};
-use super::waits::Waits;
-use crate::faults::Patience;
+use super::waits::{Stage, Waits};
+use crate::faults::{Hold, Patience};
 
 /// A failure that comes in every second run escapes this many replays once in thirty times.
 const REPLAYS: usize = 5;
@@ -21,7 +22,7 @@ pub(super) enum Verdict {
     Confirmed,
     /// The controller only needs more time than the suite gives it.
     Late,
-    /// A slow machine may have caused it, and no replay that waits has failed.
+    /// A slow machine or another run may have caused it, and no replay that waits has failed.
     Unrepeated,
 }
 
@@ -35,23 +36,26 @@ impl Search<'_> {
         let (seed, limit) = (suspect.finding.seed, base::duration::format(self.options.patience));
         eprintln!("confirming seed {seed}; a late controller gets up to {limit} (--patience) ...");
         let mut hold_after = self.timeout(&suspect.run.outcome).map(near);
-        let (mut spared, mut seen) = (0, vec![harm]);
+        let passed = hold_after
+            .map(|after| self.waits(&suspect.run.outcome).passed_stages(after))
+            .unwrap_or_default();
+        let (mut spared, mut seen) = (BTreeSet::new(), vec![harm]);
         for _ in 0..REPLAYS {
-            let patience = Patience { limit: self.options.patience, hold_after, spared };
-            let run = self.replay_patiently(suspect, patience)?;
+            let patience =
+                Patience { limit: self.options.patience, hold_after, spared: spared.clone() };
+            let run = self.replay_patiently(suspect, patience.clone())?;
             let outcome = &run.outcome;
             let again = self.usual.judge(outcome);
             let Some(again) = again.filter(|again| harm.is_warning() || !again.harm.is_warning())
             else {
-                if outcome.has_held_in_vain
-                    || (outcome.has_held && self.waits(outcome).has_held_a_check(&patience))
-                {
-                    spared += 1;
+                let needless = self.held_in_vain(outcome, &patience, &passed);
+                if !needless.is_empty() {
+                    spared.extend(needless);
                     continue;
                 }
                 // The time after its end cannot have helped a suite.
                 let has_needed_patience =
-                    outcome.has_held || (harm != Harm::Suite && outcome.has_settled_late);
+                    !outcome.holds.is_empty() || (harm != Harm::Suite && outcome.has_settled_late);
                 if has_needed_patience && outcome.fired == suspect.finding.rules {
                     return Ok(Verdict::Late);
                 }
@@ -66,6 +70,8 @@ impl Search<'_> {
             if let Some(timeout) = self.timeout(outcome)
                 && hold_after.is_none_or(|after| timeout < after)
             {
+                // Shorter waits now get numbers too.
+                spared.clear();
                 hold_after = Some(near(timeout));
                 continue;
             }
@@ -85,13 +91,36 @@ impl Search<'_> {
         let (harm, outcome) = (suspect.finding.failure.harm, &suspect.run.outcome);
         // Other objects count only in a run that has waited for the usual ones.
         let is_certain = suspect.is_repeated && harm.is_disturbance();
-        Ok(if self.has_awaited_come(outcome) {
+        // Runs side by side may have met at a port or a file.
+        let may_be_chance =
+            self.may_be_late(harm, outcome) || (self.jobs > 1 && !suspect.is_repeated);
+        Ok(if self.has_caught_up(outcome) {
             Verdict::Late
-        } else if is_certain || !self.may_be_late(harm, outcome) {
+        } else if self.has_awaited_come(outcome) {
+            // The change need not be the one that the test was waiting for.
+            Verdict::Unrepeated
+        } else if is_certain || !may_be_chance {
             Verdict::Confirmed
         } else {
             Verdict::Unrepeated
         })
+    }
+
+    /// The waits whose holds have only delayed the test, and so may have removed a race.
+    fn held_in_vain(
+        &self,
+        outcome: &Outcome,
+        patience: &Patience,
+        passed: &BTreeSet<Stage>,
+    ) -> BTreeSet<usize> {
+        let waits = self.waits(outcome);
+        let is_useful = |hold: &&Hold| {
+            let began = outcome.report.seconds_until(hold.began);
+            !hold.is_idle && !waits.has_held_in_vain(began, patience.shortest_hold(), passed)
+        };
+        let useful: Vec<usize> =
+            outcome.holds.iter().filter(is_useful).map(|hold| hold.wait).collect();
+        outcome.holds.iter().map(|hold| hold.wait).filter(|wait| !useful.contains(wait)).collect()
     }
 
     /// More time does not help a test that was not waiting.

@@ -30,15 +30,10 @@ pub(super) struct Suspect {
 impl Search<'_> {
     /// Judges the run of a seed. The case has a failure if the search fails by it, and lacks its time.
     pub(super) fn examine(&mut self, seed: u64, run: Finished) -> anyhow::Result<Case> {
-        let mut case = Case {
-            name: format!("seed {seed}"),
-            took: Duration::ZERO,
-            failure: None,
-            details: String::new(),
-        };
+        let case = blank_case(seed);
         let failure = self.usual.judge(&run.outcome).filter(|failure| !self.has_warned_of(failure));
         let Some(failure) = failure else { return Ok(case) };
-        let mut others = run.outcome.fired.clone();
+        let fired = run.outcome.fired.clone();
         let Some(mut suspect) = self.shrink(seed, run, failure)? else {
             eprintln!("seed {seed} is no failure: runs without faults do the same");
             return Ok(case);
@@ -52,47 +47,81 @@ impl Search<'_> {
             self.tell(&suspect)?;
         }
         let verdict = self.confirm(&mut suspect)?;
-        let Finding { failure, .. } = &suspect.finding;
-        if failure.harm != told {
+        if suspect.finding.failure.harm != told {
             self.tell(&suspect)?;
         }
-        let listed = suspect.finding.listed();
-        let warning = match verdict {
-            Verdict::Late => {
-                case.details = format!(
-                    "seed {seed} is no failure: the controller recovers from {listed}, but later than the suite waits"
+        if matches!(verdict, Verdict::Confirmed) {
+            return self.conclude(suspect, None);
+        }
+        let hidden = self.examine_others(&suspect.finding, &fired)?;
+        let is_late = matches!(verdict, Verdict::Late);
+        match hidden {
+            Some(hidden) if is_late || hidden.failure.is_some() => Ok(hidden),
+            _ if is_late => {
+                let details = format!(
+                    "seed {seed} is no failure: the controller recovers from {}, but later than the suite waits",
+                    suspect.finding.listed()
                 );
-                eprintln!("{}", case.details);
-                // A rule that only delays may have hidden one that breaks.
-                let count = others.len();
-                others.retain(|rule| !suspect.finding.rules.contains(rule));
-                if others.is_empty() || others.len() == count {
-                    return Ok(case);
+                eprintln!("{details}");
+                Ok(Case { details, ..case })
+            }
+            _ => {
+                let times = if suspect.is_repeated { "at first" } else { "once" };
+                self.conclude(suspect, Some(&format!(" {times}, but no replay does,")))
+            }
+        }
+    }
+
+    /// Shrinking may have ended at harmless rules, and dropped one that breaks, alone or together with them.
+    /// `None` if there is nothing to tell of the other rules that `fired`.
+    fn examine_others(
+        &mut self,
+        harmless: &Finding,
+        fired: &[FaultRule],
+    ) -> anyhow::Result<Option<Case>> {
+        let seed = harmless.seed;
+        let others =
+            Vec::from_iter(fired.iter().filter(|rule| !harmless.rules.contains(rule)).cloned());
+        if others.is_empty() || others.len() == fired.len() {
+            return Ok(None);
+        }
+        let run = self.trial(&format!("the rest of seed {seed}"), &others)?;
+        let rest = self.examine(seed, run)?;
+        if rest.failure.is_none() {
+            let run = self.trial(&format!("all of seed {seed}"), fired)?;
+            if let Some(failure) =
+                self.usual.judge(&run.outcome).filter(|failure| !failure.harm.is_warning())
+            {
+                let (rules, symptom) = (run.outcome.fired.clone(), run.symptom()?);
+                let finding = Finding { seed, rules, failure, is_erratic: false, symptom };
+                // The first failure is explained, so it is no repetition.
+                let mut all = Suspect { finding, run, is_repeated: false };
+                if matches!(self.confirm(&mut all)?, Verdict::Confirmed) {
+                    self.tell(&all)?;
+                    return self.conclude(all, None).map(Some);
                 }
-                let run = self.trial(&format!("the rest of seed {seed}"), &others)?;
-                let rest = self.examine(seed, run)?;
-                return Ok(if rest.details.is_empty() { case } else { rest });
             }
-            Verdict::Unrepeated => {
-                Some(format!("{} once, but no replay does, with {listed}", failure.text))
-            }
-            Verdict::Confirmed if failure.harm.is_warning() => {
-                Some(format!("{} with {listed}", failure.text))
-            }
-            Verdict::Confirmed => None,
-        };
-        let warning = warning.filter(|_| !self.options.strict);
-        if self.findings.is_empty() && (warning.is_none() || self.warnings.is_empty()) {
+        }
+        Ok((!rest.details.is_empty()).then_some(rest))
+    }
+
+    /// Records a failure or a warning. `doubt` makes it a warning, and follows its text.
+    fn conclude(&mut self, suspect: Suspect, doubt: Option<&str>) -> anyhow::Result<Case> {
+        let finding = &suspect.finding;
+        let Finding { seed, failure, .. } = finding;
+        let is_warning = (doubt.is_some() || failure.harm.is_warning()) && !self.options.strict;
+        if self.findings.is_empty() && (!is_warning || self.warnings.is_empty()) {
             self.write_report(&suspect)?;
         }
-        let (finding, evidence) = (&suspect.finding, self.evidence(&suspect)?);
+        let (mut case, evidence) = (blank_case(*seed), self.evidence(&suspect)?);
         case.details =
             format!("{}\n{}\n\n{evidence}", finding.document(&self.own), self.replay(finding));
-        if let Some(warning) = warning {
-            println!("# Warning: seed {seed} {warning}");
+        if is_warning {
+            let doubt = doubt.unwrap_or_default();
+            println!("# Warning: seed {seed} {}{doubt} with {}", failure.text, finding.listed());
             self.warnings.push(suspect.finding);
         } else {
-            case.failure = Some(format!("Seed {seed} {}", finding.failure.text));
+            case.failure = Some(format!("Seed {seed} {}", failure.text));
             self.record(suspect.finding);
         }
         Ok(case)
@@ -222,5 +251,14 @@ impl Search<'_> {
             run.differences = self.differences(suspect);
         }
         file.write(&report)
+    }
+}
+
+fn blank_case(seed: u64) -> Case {
+    Case {
+        name: format!("seed {seed}"),
+        took: Duration::ZERO,
+        failure: None,
+        details: String::new(),
     }
 }

@@ -35,6 +35,8 @@ pub struct Search<'a> {
     /// Number of the last arguments that are the suite's command.
     pub(super) command_words: usize,
     pub(super) time_limit: Option<Duration>,
+    /// Number of the seeds that run side by side.
+    pub(super) jobs: usize,
     pub(super) usual: Usual,
     pub(super) baseline: Baseline,
     /// Those that fail the search.
@@ -72,6 +74,7 @@ impl<'a> Search<'a> {
             user,
             command_words,
             time_limit,
+            jobs: 1,
             usual,
             baseline: Baseline::default(),
             findings,
@@ -132,8 +135,8 @@ impl<'a> Search<'a> {
             return Ok(1);
         }
         let sites = self.choose(first.outcome.sites)?;
-        let jobs = self.repeat_without_faults()?;
-        let code = self.try_seeds(&sites, excluded, jobs)?;
+        self.jobs = self.repeat_without_faults()?;
+        let code = self.try_seeds(&sites, excluded)?;
         let warnings = self.warnings.len() + usize::from(has_loop);
         if warnings > 0 && !self.options.strict {
             eprintln!("warnings: {warnings}; with --strict they fail the search");
@@ -171,14 +174,13 @@ impl<'a> Search<'a> {
         &mut self,
         sites: &[(Site, u64)],
         excluded: &[Fault],
-        jobs: usize,
     ) -> anyhow::Result<Option<u8>> {
         let (mut code, mut tried, mut fired) = (None, 0_u64, 0);
         let (mut seeds, mut waiting) = (self.options.range(), VecDeque::new());
         while code.is_none() || self.options.keep_going {
             if waiting.is_empty() {
                 let next =
-                    seeds.by_ref().take(jobs).map(|seed| (seed, draw(seed, sites, excluded)));
+                    seeds.by_ref().take(self.jobs).map(|seed| (seed, draw(seed, sites, excluded)));
                 waiting = self.run_seeds(next.collect())?;
             }
             let Some(Tried { seed, drawn, mut run }) = waiting.pop_front() else { break };

@@ -35,7 +35,7 @@ pub async fn settle(running: &Running, code: Option<u8>, order: &Order) -> anyho
     }
     let mut inventory = await_usual(running, &order.usual, brief).await?;
     let mut has_settled_late = false;
-    if let Some(patience) = order.patience {
+    if let Some(patience) = &order.patience {
         if !polls.has_held() {
             polls.begin_wait();
         }

@@ -20,7 +20,7 @@ use tokio::process::Command;
 use super::Inventory;
 use super::finding::Symptom;
 use crate::child::Guarded;
-use crate::faults::{FaultRule, Patience, Site};
+use crate::faults::{FaultRule, Hold, Patience, Site};
 use crate::report::{Downtime, Loop, Report, Run};
 
 /// Names the directory of a trial.
@@ -60,12 +60,9 @@ pub struct Outcome {
     pub ended_at: Option<f64>,
     /// The loops that kept the controller from settling.
     pub endless: Vec<Loop>,
-    /// True if a poll was held.
-    pub has_held: bool,
+    pub holds: Vec<Hold>,
     /// True if the controller has settled only in the time that patience added after the suite.
     pub has_settled_late: bool,
-    /// True if the first hold has only delayed the test, and so may have removed a race.
-    pub has_held_in_vain: bool,
     /// True if a request that a fault has failed has not come again.
     pub has_given_up: bool,
 }
@@ -82,8 +79,7 @@ impl Outcome {
                 *most = count.max(*most);
             }
             merged.fired.extend(other.fired);
-            merged.has_held |= other.has_held;
-            merged.has_held_in_vain |= other.has_held_in_vain;
+            merged.holds.extend(other.holds);
             merged.report.denials.extend(other.report.denials);
             merged.report.refusals.extend(other.report.refusals);
             merged.report.loops.extend(other.report.loops);
@@ -200,7 +196,7 @@ impl Finished {
     }
 
     pub fn symptom(&self) -> anyhow::Result<Symptom> {
-        Ok(Symptom::of(&output_in(self.scratch.path())?))
+        Ok(Symptom::of(&self.output()?))
     }
 
     /// The command's.
@@ -216,7 +212,7 @@ impl Finished {
         } else {
             format!("--- the end of the controller's output\n{log}\n")
         };
-        Ok(format!("{title}--- the output of the run\n{}---\n", output_in(self.scratch.path())?))
+        Ok(format!("{title}--- the output of the run\n{}---\n", self.output()?))
     }
 }
 

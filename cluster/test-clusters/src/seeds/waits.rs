@@ -8,17 +8,26 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::faults::{MAX_INTERVAL, Pace, Patience};
+use crate::faults::{MAX_INTERVAL, Pace};
 use crate::report::{Action, Change, ChangeKind, Entry, Field, Report, Target, UserKind};
 
 /// Seconds from which a wait may have run into a test's timeout. Gomega's default is one second.
 const SHORTEST_TIMEOUT: f64 = 0.7;
+/// The share by which the lengths of one wait differ between runs.
+const SPREAD: f64 = 0.2;
+
+/// The point of a test at which it waits: the resource, and the number of the test's earlier writes to that namespace.
+/// It is the same in a replay, although names may differ.
+pub type Stage = (String, usize);
+
+/// An object and the path of one of its fields.
+type Place<'a> = (&'a Target, &'a str);
 
 /// The waits and writes of the runs without faults.
 #[derive(Default)]
 pub struct Baseline {
-    /// Seconds of the longest wait for each resource.
-    longest: BTreeMap<String, f64>,
+    /// Seconds of the waits for each resource.
+    lengths: BTreeMap<String, Vec<f64>>,
     /// Resource, path and value of each field that was written.
     values: BTreeSet<(String, String, String)>,
 }
@@ -26,8 +35,8 @@ pub struct Baseline {
 impl Baseline {
     pub fn add(&mut self, report: &Report, controller: &str) {
         for reads in Waits::new(report, controller, &Self::default()).series() {
-            let longest = self.longest.entry(reads[0].action.target.resource.clone()).or_default();
-            *longest = longest.max(seconds(&reads));
+            let resource = reads[0].action.target.resource.clone();
+            self.lengths.entry(resource).or_default().push(seconds(&reads));
         }
         for change in report.timeline.iter().flat_map(|entry| &entry.changes) {
             for field in &change.fields {
@@ -36,30 +45,46 @@ impl Baseline {
         }
     }
 
-    /// The parts of a change that may be news: all but the replacement of one unusual value by another.
-    fn steps(&self, change: &Change) -> Vec<String> {
-        let Target { namespace, name, .. } = &change.object;
-        if change.kind != ChangeKind::Updated {
-            return vec![format!("{namespace}/{name} {:?}", change.kind)];
+    fn has(&self, change: &Change, field: &Field, value: &Value) -> bool {
+        self.values.contains(&written(change, &field.path, value))
+    }
+
+    /// The fields that count on, as one of a periodic status does. Their early values are usual ones too, but the last
+    /// write of each has changed only digits, and has left a value that no run without faults had.
+    fn counters<'a>(&self, timeline: &'a [Entry]) -> BTreeSet<Place<'a>> {
+        let mut last = BTreeMap::new();
+        for change in timeline.iter().flat_map(|entry| &entry.changes) {
+            for field in &change.fields {
+                let Some((from, to)) = field.from.as_ref().zip(field.to.as_ref()) else { continue };
+                last.insert((&change.object, field.path.as_str()), (change, field, from, to));
+            }
         }
-        let step = |field: &Field| {
-            let is_usual = |value| self.values.contains(&written(change, &field.path, value));
-            let (from, to) = (field.from.as_ref(), field.to.as_ref());
-            (from.is_none_or(is_usual) || to.is_none_or(is_usual))
-                .then(|| format!("{namespace}/{name} {} {from:?} {to:?}", field.path))
-        };
-        change.fields.iter().filter_map(step).collect()
+        let words = |value: &Value| value.to_string().replace(|one: char| one.is_ascii_digit(), "");
+        last.retain(|_, (change, field, from, to)| {
+            words(from) == words(to) && !self.has(change, field, to)
+        });
+        last.into_keys().collect()
     }
 
     /// True if the wait is too long for a check that nothing changes, which lasts as long without faults.
     fn is_exceeded_by(&self, reads: &[&Entry]) -> bool {
-        let longest = self.longest.get(&reads[0].action.target.resource);
-        seconds(reads) >= longest.copied().unwrap_or_default() + SHORTEST_TIMEOUT
+        let longest = self.lengths_of(&reads[0].action.target).fold(0.0, f64::max);
+        seconds(reads) >= longest + SHORTEST_TIMEOUT
+    }
+
+    /// True if a wait without faults has lasted about as long.
+    fn has_length_of(&self, reads: &[&Entry]) -> bool {
+        let own = seconds(reads);
+        self.lengths_of(&reads[0].action.target).any(|usual| (usual - own).abs() < SPREAD * own)
     }
 
     /// True if a wait without faults has lasted at least half as long.
     fn has_wait_like(&self, read: &Target, seconds: f64) -> bool {
-        self.longest.get(&read.resource).is_some_and(|longest| 2.0 * longest >= seconds)
+        self.lengths_of(read).any(|usual| 2.0 * usual >= seconds)
+    }
+
+    fn lengths_of(&self, read: &Target) -> impl Iterator<Item = f64> {
+        self.lengths.get(&read.resource).into_iter().flatten().copied()
     }
 }
 
@@ -72,6 +97,7 @@ pub struct Waits<'a> {
     /// The users that are not the test.
     others: Vec<&'a str>,
     baseline: &'a Baseline,
+    counters: BTreeSet<Place<'a>>,
 }
 
 /// A wait in which a test has ended, in seconds of the timeline.
@@ -86,18 +112,47 @@ impl<'a> Waits<'a> {
     pub fn new(report: &'a Report, controller: &'a str, baseline: &'a Baseline) -> Self {
         let built_in = report.users.iter().filter(|user| user.kind == UserKind::BuiltIn);
         let others = built_in.map(|user| user.name.as_str()).chain([controller]).collect();
-        Self { timeline: &report.timeline, others, baseline }
+        let counters = baseline.counters(&report.timeline);
+        Self { timeline: &report.timeline, others, baseline, counters }
     }
 
-    /// The length of the last polling that the test has given up. One that is longer than usual comes first.
+    /// The length of the last polling that the test has given up. One of an unusual length comes first.
     pub fn timeout(&self) -> Option<Duration> {
         let series = self.series();
-        let rank = |reads: &[&Entry]| (self.baseline.is_exceeded_by(reads), last_two(reads).1.at);
+        let rank = |reads: &[&Entry]| {
+            let baseline = self.baseline;
+            (baseline.is_exceeded_by(reads), !baseline.has_length_of(reads), last_two(reads).1.at)
+        };
         let failed = series.iter().filter(|reads| self.has_timed_out(reads, &series));
         let last = failed.max_by(|one, other| {
             rank(one).partial_cmp(&rank(other)).unwrap_or(std::cmp::Ordering::Equal)
         })?;
         Some(Duration::from_secs_f64(seconds(last)))
+    }
+
+    /// The stages at which the test has waited for about `shortest` or longer, and got what it wanted.
+    pub fn passed_stages(&self, shortest: Duration) -> BTreeSet<Stage> {
+        let all = self.series();
+        let long =
+            all.iter().filter(|reads| seconds(reads) >= (1.0 - SPREAD) * shortest.as_secs_f64());
+        let (failed, passed): (Vec<_>, Vec<_>) =
+            long.partition(|reads| self.has_timed_out(reads, &all));
+        let failed: Vec<Stage> = failed.iter().map(|reads| self.stage(reads[0])).collect();
+        passed
+            .iter()
+            .map(|reads| self.stage(reads[0]))
+            .filter(|stage| !failed.contains(stage))
+            .collect()
+    }
+
+    fn stage(&self, read: &Entry) -> Stage {
+        let target = &read.action.target;
+        let is_earlier_write = |entry: &&Entry| {
+            entry.at < read.at
+                && entry.action.target.namespace == target.namespace
+                && !entry.changes.is_empty()
+        };
+        (target.resource.clone(), self.of_test().filter(is_earlier_write).count())
     }
 
     /// The watch or poll in which the test ended at `end`, if it has given that up.
@@ -111,7 +166,9 @@ impl<'a> Waits<'a> {
         }
         let series = self.series();
         let reads = series.iter().find(|reads| std::ptr::eq(last_two(reads).1, last))?;
-        let wait = LastWait { target, since: reads[0].at, until: end.min(last.at + last.seconds) };
+        // A poll with a deadline may have ended without an answer.
+        let answered = last.at + last.code.map_or(0.0, |_| last.seconds);
+        let wait = LastWait { target, since: reads[0].at, until: end.min(answered) };
         self.has_timed_out(reads, &series).then_some(wait)
     }
 
@@ -121,18 +178,25 @@ impl<'a> Waits<'a> {
         wait.is_some_and(|wait| self.has_news(wait.target, wait.since, wait.until, f64::MAX))
     }
 
-    /// True if the first hold has hit a wait of a usual length and brought no news, so that it has only delayed a check
-    /// that nothing changes. The server takes any write for news, even a periodic one of a status.
-    pub fn has_held_a_check(&self, patience: &Patience) -> bool {
-        let Some(after) = patience.hold_after else { return false };
-        let (all, shortest) = (self.series(), patience.shortest_hold().as_secs_f64());
+    /// True if the hold that began at `began` has only delayed the test: at one of the stages that the failed run has
+    /// `passed`, or in a check that nothing changes. A check has a usual length and gets no news; the server takes any
+    /// write for news, even a periodic one of a status.
+    pub fn has_held_in_vain(
+        &self,
+        began: f64,
+        shortest_hold: Duration,
+        passed: &BTreeSet<Stage>,
+    ) -> bool {
+        let all = self.series();
         let polls = all.iter().flat_map(|reads| {
             reads.windows(2).map(move |pair| (pair[1].at - reads[0].at, pair[0], pair[1]))
         });
-        let held = polls
-            .filter(|(waited, _, poll)| *waited >= after.as_secs_f64() && poll.seconds >= shortest);
-        let first = held.min_by(|one, other| one.2.at.total_cmp(&other.2.at));
-        let Some((waited, previous, poll)) = first else { return false };
+        let held = polls.filter(|(_, _, poll)| {
+            poll.seconds >= shortest_hold.as_secs_f64() && (poll.at - began).abs() < poll.seconds
+        });
+        let distance = |poll: &Entry| (poll.at - began).abs();
+        let nearest = held.min_by(|one, other| distance(one.2).total_cmp(&distance(other.2)));
+        let Some((waited, previous, poll)) = nearest else { return false };
         let end = poll.at + poll.seconds;
         // One round of a wait may read several objects, of which one has the news.
         let is_answered = all.iter().any(|reads| {
@@ -140,7 +204,8 @@ impl<'a> Waits<'a> {
                 && last_two(reads).1.at >= previous.at
                 && self.has_news(&reads[0].action.target, reads[0].at, previous.at, end)
         });
-        !is_answered && self.baseline.has_wait_like(&poll.action.target, waited)
+        passed.contains(&self.stage(poll))
+            || (!is_answered && self.baseline.has_wait_like(&poll.action.target, waited))
     }
 
     /// A wait that ends after news has succeeded, unless it was unusually long and the test then only cleans up.
@@ -200,6 +265,22 @@ impl<'a> Waits<'a> {
         all
     }
 
+    /// The parts of a change that may be news: all but counters, and the replacement of one unusual value by another.
+    fn steps(&self, change: &'a Change) -> Vec<String> {
+        let Target { namespace, name, .. } = &change.object;
+        if change.kind != ChangeKind::Updated {
+            return vec![format!("{namespace}/{name} {:?}", change.kind)];
+        }
+        let step = |field: &'a Field| {
+            let is_usual = |value| self.baseline.has(change, field, value);
+            let (from, to) = (field.from.as_ref(), field.to.as_ref());
+            let is_counter = self.counters.contains(&(&change.object, field.path.as_str()));
+            (!is_counter && (from.is_none_or(is_usual) || to.is_none_or(is_usual)))
+                .then(|| format!("{namespace}/{name} {} {from:?} {to:?}", field.path))
+        };
+        change.fields.iter().filter_map(step).collect()
+    }
+
     /// True if a wait that began at `since` had news between `from` and `to`.
     fn has_news(&self, read: &Target, since: f64, from: f64, to: f64) -> bool {
         let fits = |wanted: &str, given: &str| wanted.is_empty() || wanted == given;
@@ -215,7 +296,7 @@ impl<'a> Waits<'a> {
             self.timeline.iter().filter(|entry| entry.at + entry.seconds >= since && entry.at < to);
         for entry in during {
             let changes = entry.changes.iter().filter(is_read);
-            for step in changes.flat_map(|change| self.baseline.steps(change)) {
+            for step in changes.flat_map(|change| self.steps(change)) {
                 if seen.insert(step) && entry.at + entry.seconds >= from {
                     return true;
                 }

@@ -2,6 +2,8 @@ use serde_json::json;
 
 use super::*;
 
+const SHORTEST_HOLD: Duration = Duration::from_secs(5);
+
 fn entry(at: f64, user: &str, verb: &str, name: &str, changes: &[Value]) -> Entry {
     let entry = json!({
         "at": at, "seconds": 0.0, "user": user, "verb": verb, "resource": "widgets", "name": name,
@@ -90,6 +92,29 @@ fn a_later_check_that_nothing_changes_is_not_taken_for_the_timeout() {
 }
 
 #[test]
+fn a_longer_check_that_nothing_changes_is_not_taken_for_the_timeout() {
+    let check = Vec::from_iter((20..=40).map(|at| test(f64::from(at), "get", "c")));
+    assert_eq!(timeout(polling(1, &check), check.clone()), Some(10));
+}
+
+#[test]
+fn a_wait_that_the_failed_run_has_passed_needs_no_hold() {
+    let usual = baseline(Vec::new());
+    let update = |at| entry(at, "test", "update", "a", &[json!(ready(at, "c").changes[0])]);
+    let later_wait = (12..=22).map(|at| test(f64::from(at), "get", "a"));
+    let rest = [ready(10.05, "b"), update(11.0)].into_iter().chain(later_wait);
+    let failed = report(polling(1, &Vec::from_iter(rest)));
+    let passed = Waits::new(&failed, "controller", &usual).passed_stages(Duration::from_secs(7));
+
+    let held = [Entry { seconds: 5.0, ..test(11.0, "get", "a") }, ready(13.0, "a")];
+    for (earlier, expected) in [(None, true), (Some(update(0.5)), false)] {
+        let replay = report(polling(1, &Vec::from_iter(held.iter().cloned().chain(earlier))));
+        let waits = Waits::new(&replay, "controller", &usual);
+        assert_eq!(waits.has_held_in_vain(11.0, SHORTEST_HOLD, &passed), expected);
+    }
+}
+
+#[test]
 fn a_later_write_counts_only_if_it_is_news_that_the_test_was_waiting_for() {
     let (late, watch) = (ready(12.0, "b"), test(1.0, "watch", ""));
     let tick = |at| write(at, "b", "tick 8", "tick 9");
@@ -113,8 +138,6 @@ fn a_later_write_counts_only_if_it_is_news_that_the_test_was_waiting_for() {
 
 #[test]
 fn a_periodic_write_does_not_make_the_hold_of_a_check_useful() {
-    let hold_after = Some(Duration::from_secs(7));
-    let patience = Patience { limit: Duration::from_secs(70), hold_after, spared: 0 };
     let (tick, check) = (write(13.0, "a", "tick 8", "tick 9"), polling(1, &[]));
     for (seconds, change, usual, expected) in [
         (5.0, tick.clone(), check.clone(), true),
@@ -127,7 +150,25 @@ fn a_periodic_write_does_not_make_the_hold_of_a_check_useful() {
     ] {
         let last = Entry { seconds, ..test(11.0, "get", "a") };
         let (report, baseline) = (report(polling(1, &[last, change.clone()])), baseline(usual));
-        let found = Waits::new(&report, "controller", &baseline).has_held_a_check(&patience);
+        let found = Waits::new(&report, "controller", &baseline).has_held_in_vain(
+            11.0,
+            SHORTEST_HOLD,
+            &BTreeSet::new(),
+        );
         assert_eq!(found, expected, "{seconds} {change:?}");
+    }
+}
+
+#[test]
+fn a_counter_is_no_news_although_it_had_the_same_values_without_faults() {
+    let count = |at: f64, from: u8| write(at, "a", &from.to_string(), &(from + 1).to_string());
+    let usual = baseline(polling(1, &[count(3.0, 0), count(6.0, 1)]));
+    let held = Entry { seconds: 5.0, ..test(11.0, "get", "a") };
+    // A number that ends at a usual value may be the awaited one, such as that of the ready pods.
+    for (later, expected) in [(Some(count(20.0, 2)), true), (None, false)] {
+        let further = Vec::from_iter([held.clone(), count(13.0, 1)].into_iter().chain(later));
+        let report = report(polling(1, &further));
+        let waits = Waits::new(&report, "controller", &usual);
+        assert_eq!(waits.has_held_in_vain(11.0, SHORTEST_HOLD, &BTreeSet::new()), expected);
     }
 }
