@@ -3,9 +3,14 @@
 Report: https://github.com/tektoncd/pipeline/issues/3656
 """
 
+import time
+
 from search import children, steps
 from search.api import Api, Object
 from search.controller import Controller, contains, name_of
+
+# Seconds for the rest of a real operator's work. Without it the cache of a sound cluster is often behind too.
+WORK = 0.1
 
 
 class Buggy(Controller):
@@ -18,6 +23,7 @@ class Buggy(Controller):
         wanted["metadata"] |= self.naming(widget)
         pod = owned[0] if owned else self.api.create("pods", wanted)
         self.set_status(widget, phase=pod["status"]["phase"], pod=name_of(pod))
+        time.sleep(WORK)
 
     def naming(self, widget: Object) -> Object:
         return {"generateName": f"{name_of(widget)}-"}
