@@ -188,7 +188,7 @@ impl Reconciler for Tidier {
                 // The order to bring a volume home.
                 if step == Step::Place
                     && is_here == Some(true)
-                    && volume.as_ref().is_some_and(|it| it.status.phase == "Bound")
+                    && volume.as_ref().is_some_and(|volume| volume.status.phase == "Bound")
                 {
                     return None;
                 }

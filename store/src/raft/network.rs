@@ -331,7 +331,9 @@ impl RaftNetworkV2<TypeConfig> for Client {
                 // The heartbeat leaves with the opening of its stream, which saves a distant follower a round trip.
                 None => {
                     let heartbeat = input.next().await.map(wire::put_append);
-                    sent.extend(heartbeat.as_ref().map(|it| (Instant::now(), it.encoded_len())));
+                    sent.extend(
+                        heartbeat.as_ref().map(|message| (Instant::now(), message.encoded_len())),
+                    );
                     self.open(heartbeat).await?
                 }
             };

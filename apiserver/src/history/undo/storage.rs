@@ -157,7 +157,7 @@ impl Relations<'_> {
         };
         let (host, node) = (local_volume::host(volume), self.node_of(volume)?.unwrap_or_default());
         let bin = bin_of(self.registry, &node)?;
-        let is_in_bin = bin.contains_key(&name) && !purges_of(&node).any(|it| it == name);
+        let is_in_bin = bin.contains_key(&name) && !purges_of(&node).any(|purged| purged == name);
         let outcome = match (host, self.with_data.is_some_and(|all| all.contains(&name)), is_in_bin)
         {
             (_, true, false) => return Ok(()),

@@ -63,7 +63,7 @@ pub(super) fn read_secrets(
     let mut seen = HashSet::new();
     for need in needs(pod, namespace(pod))
         .into_iter()
-        .filter(|it| it.object.kind == Kind::Secret && seen.insert(it.object.name.clone()))
+        .filter(|need| need.object.kind == Kind::Secret && seen.insert(need.object.name.clone()))
     {
         let secret = match json(source, &need.object.path(), JSON) {
             Err(error) if need.is_optional && error.code() == Some(404) => continue,

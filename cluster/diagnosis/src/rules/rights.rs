@@ -86,7 +86,9 @@ fn gaps<'a>(rule: &Value, call: &'a Call) -> Vec<(&'static str, &'a str)> {
         ("resources", &call.resource),
         ("verbs", &call.verb),
     ];
-    wanted.retain(|(field, value)| !strings(&rule[*field]).any(|it| it == "*" || it == *value));
+    wanted.retain(|(field, value)| {
+        !strings(&rule[*field]).any(|given| given == "*" || given == *value)
+    });
     wanted
 }
 

@@ -92,7 +92,8 @@ impl Trial {
         let key = String::from_utf8_lossy(&object.key).into_owned();
         if key.starts_with("/registry/persistentvolumes/") {
             let volume = resources::resource::decode_stored(&object.value).ok();
-            let is_local = volume.is_none_or(|it| objects::local_volume::host(&it).is_some());
+            let is_local =
+                volume.is_none_or(|volume| objects::local_volume::host(&volume).is_some());
             self.local_volumes += usize::from(is_local);
         }
         if let Some(rest) = object.value.strip_prefix(super::contents::BEHIND_KMS) {

@@ -74,8 +74,9 @@ impl Table {
         let routes = self.ingresses.as_ref().map(|all| &all.routes);
         let listener = self.ports.get(door).and_then(|port| port.listener(host));
         let has_host = routes.is_some_and(|routes| routes.has_host(host))
-            || listener
-                .is_some_and(|it| it.sites.contains_key(host) || it.streams.contains_key(host));
+            || listener.is_some_and(|listener| {
+                listener.sites.contains_key(host) || listener.streams.contains_key(host)
+            });
         let is_secure = secure_hosts.contains(host) || !has_host && has_wildcard(secure_hosts);
         let is_ours = if *door == Door::Node(HTTP) && is_secure {
             false
@@ -84,11 +85,14 @@ impl Table {
         } else {
             let is_free = !has_wildcard(hosts);
             routes.is_some_and(|routes| routes.names(host) || is_free && routes.has_rule_for_all())
-                || listener.is_some_and(|it| {
+                || listener.is_some_and(|listener| {
                     // The empty key is that of a route for all hosts of its listener.
-                    let counts = |key: &&str| is_free || !key.is_empty() || !it.host.is_empty();
+                    let counts =
+                        |key: &&str| is_free || !key.is_empty() || !listener.host.is_empty();
                     let mut keys = covering(host).filter(counts);
-                    keys.any(|key| it.sites.contains_key(key) || it.streams.contains_key(key))
+                    keys.any(|key| {
+                        listener.sites.contains_key(key) || listener.streams.contains_key(key)
+                    })
                 })
         };
         (!is_ours).then_some(backend)

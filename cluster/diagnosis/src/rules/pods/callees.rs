@@ -88,7 +88,7 @@ impl Case<'_> {
         let own = namespace(self.pod);
         let mut aliases = elements(&self.pod["spec"]["hostAliases"])
             .iter()
-            .flat_map(|it| elements(&it["hostnames"]));
+            .flat_map(|alias| elements(&alias["hostnames"]));
         if host == "localhost" || aliases.any(|alias| alias == host) {
             return None;
         }
@@ -99,7 +99,7 @@ impl Case<'_> {
             [_, name]
                 if state
                     .get(Kind::Service, own, name)
-                    .is_some_and(|it| it["spec"]["clusterIP"] == "None") =>
+                    .is_some_and(|service| service["spec"]["clusterIP"] == "None") =>
             {
                 (name, own)
             }

@@ -164,7 +164,7 @@ fn reconcile(
         _ => {
             return Ok(Workload { resource: "pods", state: &found }
                 .unready(None)
-                .map(|it| it.reason));
+                .map(|unready| unready.reason));
         }
     };
     // So that the next build tries at once, and `status` has nothing to report.
