@@ -37,10 +37,8 @@ fn has(shell: &Shell, object: &str) -> bool {
 #[test]
 fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_nothing() {
     let shell = Shell::new().with_data_dir("data");
-    start(
-        &shell,
-        "--runtime hollow --node-name one --encrypt-secrets --cluster-cidr 10.128.0.0/10",
-    );
+    let own = "--runtime hollow --node-name one --cluster-cidr 10.128.0.0/10 --service-cluster-ip-range 10.43.0.0/16";
+    start(&shell, &format!("{own} --encrypt-secrets"));
     let kubectl = |line: &str| shell.ok(&format!("kubectl --kubeconfig former.yaml {line}"));
     shell.ok("cp data/admin.kubeconfig former.yaml");
     kubectl("create secret generic password --from-literal word=ahoy");
@@ -63,11 +61,8 @@ fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_n
     fs::write(shell.home().join("host/etc/kubernetes/manifests/kube-apiserver.yaml"), API)
         .expect("written");
 
-    let import = |flags: &str| {
-        format!(
-            "coracle import --from kubeadm --root host {flags} -- --runtime hollow --node-name one --cluster-cidr 10.128.0.0/10"
-        )
-    };
+    let import =
+        |flags: &str| format!("coracle import --from kubeadm --root host {flags} -- {own}");
     for refusal in ["--without tls-sni-cert-key", "cannot import missing.db"] {
         shell.refuses(&import("--snapshot missing.db"), refusal);
     }

@@ -47,7 +47,10 @@ pub fn check_server(options: &Settings, data_dir: &Path) -> anyhow::Result<()> {
     // The start makes these checks too, which is early enough unless a cluster of `up` is being taken over.
     if local::identity::has_run(data_dir) && !local::data_dir::is_server(data_dir) {
         settings::cluster_file::check_files(options)?;
-        options.service_ranges.check_against_last()?;
+        // An import or a restored snapshot has not started yet, so only its store knows the ranges.
+        if local::data_dir::identity(data_dir).is_some() {
+            options.service_ranges.check_against_last()?;
+        }
         // The start may leave a range that was taken while the cluster was down.
         if !options.is_simulated()
             && let Some(kept) = PodNetwork::read_file(&Entry::Runtime.at(data_dir))?
