@@ -68,6 +68,8 @@ pub struct Hold {
     pub began: SystemTime,
     /// True if no polled resource was written meanwhile, so that the hold has only delayed the test.
     pub is_idle: bool,
+    /// False if the test has not waited for the answer.
+    pub has_ended: bool,
 }
 
 #[derive(Default)]
@@ -159,7 +161,8 @@ impl Polls {
         }
         let mut state = self.state();
         let is_idle = state.news.is_none_or(|at| at < previous);
-        state.holds[index].is_idle = is_idle;
+        let hold = &mut state.holds[index];
+        (hold.is_idle, hold.has_ended) = (is_idle, true);
         if let Some(series) = state.reads.get_mut(&key(request)) {
             series.first = Instant::now();
             // After news the test begins another wait. Otherwise this one goes on, as it would if it were spared.
@@ -238,7 +241,7 @@ impl State {
             return None;
         }
         self.held_since = Some(self.pace.now);
-        self.holds.push(Hold { wait, began: SystemTime::now(), is_idle: false });
+        self.holds.push(Hold { wait, began: SystemTime::now(), is_idle: false, has_ended: false });
         Some((self.holds.len() - 1, series.previous))
     }
 

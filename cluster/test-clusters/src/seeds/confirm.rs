@@ -36,7 +36,7 @@ impl Search<'_> {
         let (seed, limit) = (suspect.finding.seed, base::duration::format(self.options.patience));
         eprintln!("confirming seed {seed}; a late controller gets up to {limit} (--patience) ...");
         let mut hold_after = self.timeout(&suspect.run.outcome).map(near);
-        let passed = hold_after
+        let mut passed = hold_after
             .map(|after| self.waits(&suspect.run.outcome).passed_stages(after))
             .unwrap_or_default();
         let (mut spared, mut seen) = (BTreeSet::new(), vec![harm]);
@@ -64,6 +64,17 @@ impl Search<'_> {
             };
             if again.harm == Harm::Suite && self.has_caught_up(outcome) {
                 return Ok(Verdict::Late);
+            }
+            // With more faults a hold lasts longer, and may itself end a request that has a timeout.
+            if suspect.has_harmless_part && outcome.holds.iter().any(|hold| !hold.has_ended) {
+                return Ok(Verdict::Unrepeated);
+            }
+            // A wait that the failed run has only just passed needs its hold after all.
+            let failed = self.waits(outcome).failed_stages();
+            if again.harm == Harm::Suite && !spared.is_empty() && !passed.is_disjoint(&failed) {
+                passed.retain(|stage| !failed.contains(stage));
+                spared.clear();
+                continue;
             }
             suspect.is_repeated |= again.harm == suspect.finding.failure.harm;
             // The test has given up sooner than before, so nothing has waited for the controller.

@@ -25,6 +25,8 @@ pub(super) struct Suspect {
     pub run: Finished,
     /// True if a second run has failed in this way.
     pub is_repeated: bool,
+    /// True if some of its rules alone have made the suite fail, and were excused.
+    pub has_harmless_part: bool,
 }
 
 impl Search<'_> {
@@ -95,7 +97,7 @@ impl Search<'_> {
                 let (rules, symptom) = (run.outcome.fired.clone(), run.symptom()?);
                 let finding = Finding { seed, rules, failure, is_erratic: false, symptom };
                 // The first failure is explained, so it is no repetition.
-                let mut all = Suspect { finding, run, is_repeated: false };
+                let mut all = Suspect { finding, run, is_repeated: false, has_harmless_part: true };
                 if matches!(self.confirm(&mut all)?, Verdict::Confirmed) {
                     self.tell(&all)?;
                     return self.conclude(all, None).map(Some);
@@ -174,7 +176,7 @@ impl Search<'_> {
         let Some(failure) = self.usual.judge(&failed.outcome) else { return Ok(None) };
         let finding =
             Finding { seed, rules, failure, is_erratic: false, symptom: failed.symptom()? };
-        Ok(Some(Suspect { finding, run: failed, is_repeated }))
+        Ok(Some(Suspect { finding, run: failed, is_repeated, has_harmless_part: false }))
     }
 
     fn tell(&self, suspect: &Suspect) -> anyhow::Result<()> {

@@ -59,9 +59,8 @@ impl Baseline {
                 last.insert((&change.object, field.path.as_str()), (change, field, from, to));
             }
         }
-        let words = |value: &Value| value.to_string().replace(|one: char| one.is_ascii_digit(), "");
         last.retain(|_, (change, field, from, to)| {
-            words(from) == words(to) && !self.has(change, field, to)
+            differ_in_digits(from, to) && !self.has(change, field, to)
         });
         last.into_keys().collect()
     }
@@ -86,6 +85,11 @@ impl Baseline {
     fn lengths_of(&self, read: &Target) -> impl Iterator<Item = f64> {
         self.lengths.get(&read.resource).into_iter().flatten().copied()
     }
+}
+
+fn differ_in_digits(one: &Value, other: &Value) -> bool {
+    let words = |value: &Value| value.to_string().replace(|sign: char| sign.is_ascii_digit(), "");
+    words(one) == words(other)
 }
 
 fn written(change: &Change, path: &str, value: &Value) -> (String, String, String) {
@@ -132,17 +136,17 @@ impl<'a> Waits<'a> {
 
     /// The stages at which the test has waited for about `shortest` or longer, and got what it wanted.
     pub fn passed_stages(&self, shortest: Duration) -> BTreeSet<Stage> {
-        let all = self.series();
+        let (all, failed) = (self.series(), self.failed_stages());
         let long =
             all.iter().filter(|reads| seconds(reads) >= (1.0 - SPREAD) * shortest.as_secs_f64());
-        let (failed, passed): (Vec<_>, Vec<_>) =
-            long.partition(|reads| self.has_timed_out(reads, &all));
-        let failed: Vec<Stage> = failed.iter().map(|reads| self.stage(reads[0])).collect();
-        passed
-            .iter()
-            .map(|reads| self.stage(reads[0]))
-            .filter(|stage| !failed.contains(stage))
-            .collect()
+        long.map(|reads| self.stage(reads[0])).filter(|stage| !failed.contains(stage)).collect()
+    }
+
+    /// The stages at which a wait has timed out.
+    pub fn failed_stages(&self) -> BTreeSet<Stage> {
+        let all = self.series();
+        let failed = all.iter().filter(|reads| self.has_timed_out(reads, &all));
+        failed.map(|reads| self.stage(reads[0])).collect()
     }
 
     fn stage(&self, read: &Entry) -> Stage {
@@ -265,7 +269,7 @@ impl<'a> Waits<'a> {
         all
     }
 
-    /// The parts of a change that may be news: all but counters, and the replacement of one unusual value by another.
+    /// The parts of a change that may be news: all but the ticks of counters, and the replacement of one unusual value by another.
     fn steps(&self, change: &'a Change) -> Vec<String> {
         let Target { namespace, name, .. } = &change.object;
         if change.kind != ChangeKind::Updated {
@@ -274,8 +278,9 @@ impl<'a> Waits<'a> {
         let step = |field: &'a Field| {
             let is_usual = |value| self.baseline.has(change, field, value);
             let (from, to) = (field.from.as_ref(), field.to.as_ref());
-            let is_counter = self.counters.contains(&(&change.object, field.path.as_str()));
-            (!is_counter && (from.is_none_or(is_usual) || to.is_none_or(is_usual)))
+            let is_tick = self.counters.contains(&(&change.object, field.path.as_str()))
+                && from.zip(to).is_some_and(|(from, to)| differ_in_digits(from, to));
+            (!is_tick && (from.is_none_or(is_usual) || to.is_none_or(is_usual)))
                 .then(|| format!("{namespace}/{name} {} {from:?} {to:?}", field.path))
         };
         change.fields.iter().filter_map(step).collect()
