@@ -127,7 +127,7 @@ fn a_later_write_counts_only_if_it_is_news_that_the_test_was_waiting_for() {
         (polling(1, &[test(10.2, "delete", "b"), late.clone()]), false),
         (vec![watch.clone(), late.clone()], true),
         (vec![watch.clone(), tick(10.2), late.clone()], true),
-        (vec![watch.clone(), write(12.0, "b", "Pending", "tick 8"), tick(13.0)], true),
+        (vec![watch.clone(), write(12.0, "b", "Ready", "tick 8"), tick(13.0)], true),
         (vec![watch.clone(), test(2.0, "get", "b"), late.clone()], false),
         (vec![watch, write(10.2, "b", "Ready", "Broken"), late], false),
     ] {
