@@ -31,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use crate::disk::{Disk, OsDisk, is_out_of_space, lacks_resources, sync_above};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
+use crate::values::Values;
 
 const FORMAT: u32 = 1;
 const LOCK: &str = "LOCK";
@@ -258,7 +259,10 @@ const INCIDENTAL: [&str; 6] = ["lost+found", ".snapshot", ".zfs", ".DS_Store", "
 /// The entries of `dir` without incidental ones, such as the `lost+found` of a new file system.
 pub fn entries(dir: &Path) -> io::Result<impl Iterator<Item = io::Result<DirEntry>> + use<>> {
     let all = std::fs::read_dir(dir)?;
-    let is_incidental = |entry: &DirEntry| INCIDENTAL.iter().any(|name| entry.file_name() == *name);
+    let is_incidental = |entry: &DirEntry| {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        INCIDENTAL.contains(&name.as_str()) || name.starts_with(Values::TEMPORARY_PREFIX)
+    };
     Ok(all.filter(move |entry| !entry.as_ref().is_ok_and(is_incidental)))
 }
 

@@ -174,6 +174,20 @@ async fn a_restore_needs_a_directory_without_a_member_and_leaves_nothing_if_it_f
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_that_was_killed_before_its_temporary_file_lost_its_name_can_be_repeated() {
+    let root = crate::scratch::in_memory();
+    let data = root.path().join("data");
+    let folder = MemberFolder::new(&data);
+    restored(root.path()).await;
+    super::create(&folder.member()).expect("it is created");
+    sh(&folder.store(), "touch .values-0123456789abcdef");
+    folder
+        .restore(&root.path().join("backup"), RestoreOptions::default(), &|_| {})
+        .expect("the file is not in the way");
+    assert_eq!(exchange(&data, "next").await.expect("it starts").as_deref(), Some("backup"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_may_lie_anywhere_in_either_layout() {
     for (wal, is_former) in [
         ("log", false),

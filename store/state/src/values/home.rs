@@ -63,9 +63,12 @@ impl Values {
         Ok(Self { file: Some(file), ..Self::default() })
     }
 
+    /// The start of the name that the file of [`Self::temporary`] has for a moment. A kill may leave it, empty.
+    pub const TEMPORARY_PREFIX: &str = ".values-";
+
     /// Values in a file without a name in `dir`, for the tools that work on snapshots.
     pub fn temporary(dir: &Path) -> Self {
-        let path = dir.join(format!(".values-{:016x}", rand::random::<u64>()));
+        let path = dir.join(format!("{}{:016x}", Self::TEMPORARY_PREFIX, rand::random::<u64>()));
         let share = Budget::default().share(Share::Values) as u64;
         let opened = ValueFile::open(&path, share)
             .and_then(|file| std::fs::remove_file(&path).map(|()| file))
