@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use rand::Rng;
+use rand::RngExt;
 
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::diagnosis::{Diagnosis, FitError};
@@ -57,7 +57,7 @@ pub fn decide(
     cluster: &Cluster,
     pod: &PodInfo,
     cursor: &mut Cursor,
-    rng: &mut impl Rng,
+    rng: &mut impl RngExt,
 ) -> Result<Decision, Box<Refusal>> {
     let total = cluster.nodes().len();
     if total == 0 {
@@ -219,7 +219,7 @@ impl<'a> Cycle<'a> {
         })
     }
 
-    fn choose(&mut self, feasible: &[NodeId], rng: &mut impl Rng) -> NodeId {
+    fn choose(&mut self, feasible: &[NodeId], rng: &mut impl RngExt) -> NodeId {
         let mut totals = vec![0; feasible.len()];
         for (plugin, weight) in self.scorers(feasible) {
             for (total, score) in totals.iter_mut().zip(self.scores(plugin, feasible)) {
@@ -290,7 +290,7 @@ fn feasible_nodes_to_find(nodes: usize, percentage: u8) -> usize {
 }
 
 /// One of the nodes with the highest total, each with the same probability.
-fn best(feasible: &[NodeId], totals: &[i64], rng: &mut impl Rng) -> NodeId {
+fn best(feasible: &[NodeId], totals: &[i64], rng: &mut impl RngExt) -> NodeId {
     let max = totals.iter().max().copied().unwrap_or_default();
     let ties = totals.iter().filter(|total| **total == max).count();
     let pick = if ties > 1 { rng.random_range(0..ties) } else { 0 };

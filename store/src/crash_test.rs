@@ -31,7 +31,7 @@ fn child_that_writes_until_killed() {
         let writers = (0..WRITERS).map(|writer| {
             let store = Arc::clone(&store);
             async move {
-                for count in 0u64.. {
+                for count in 0..u64::MAX {
                     let key = format!("writer{writer}/{}", count % 50);
                     let value = format!("{first}/{writer}/{count}/{}", "x".repeat(300));
                     let put = testing::put(&key, &value);

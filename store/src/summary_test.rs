@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::peer::testing::{TestCluster, Transport, until};
 use crate::summary::MAX_UNCHECKED_STARTS;

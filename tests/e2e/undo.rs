@@ -93,7 +93,7 @@ fn a_time_gives_the_workload_the_claims_and_the_files_that_it_had_then() {
     let mut moments = Vec::new();
     // Later rounds go back across the undos of earlier ones.
     for _ in 0..3 {
-        for command in COMMANDS.choose_multiple(&mut dice, 3) {
+        for command in COMMANDS.sample(&mut dice, 3) {
             volumes(&state).for_each(|it| fs::write(rows(it), it).expect("the volume"));
             let time = shell.ok("date -u +%FT%T.%6NZ");
             let words: Vec<_> = command.split(' ').collect();

@@ -1,6 +1,6 @@
 //! Random damage to examples.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 /// One of the examples with up to three changes.

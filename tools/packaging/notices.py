@@ -69,7 +69,10 @@ def crate(package: dict[str, Any]) -> Work:
     named = (path for path in root.rglob("*") if LICENSE_FILE.search(path.relative_to(root).as_posix()))
     files = sorted(path for path in named if path.is_file() and path.suffix not in NOT_TEXT)
     texts = [read(path) for path in files]
-    if not any(path.parent == root and not path.name.upper().startswith("NOTICE") for path in files):
+    has_own = any(path.parent == root and not path.name.upper().startswith("NOTICE") for path in files)
+    # The bindings that a C library publishes name no authors of their own, and share its licence.
+    shares_bundled = not package["authors"] and any(text.startswith(f"{package['license']} License") for text in texts)
+    if not has_own and not shares_bundled:
         texts.insert(0, declared_text(package))
     lines = [f"{package['name']} {package['version']}", package["license"], package["repository"], *package["authors"]]
     return Work("\n".join(filter(None, lines)), tuple(texts))

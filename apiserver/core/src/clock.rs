@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::clock::Clock;
 use jiff::Timestamp;
-use rand::Rng;
+use rand::RngExt;
 
 /// Source of the current time, of uids and of random choices.
 pub trait Sources: Send + Sync {

@@ -33,9 +33,8 @@ impl Attribute {
             Ok(text) => text.to_owned(),
             // A BMPString is UTF-16; other strings are read as Latin-1, which T61Strings usually are.
             Err(_) if value.tag().0 == BMP_STRING => {
-                let units = value.data.chunks_exact(2);
-                let units: Vec<u16> =
-                    units.map(|unit| u16::from_be_bytes([unit[0], unit[1]])).collect();
+                let (units, _) = value.data.as_chunks();
+                let units: Vec<u16> = units.iter().copied().map(u16::from_be_bytes).collect();
                 String::from_utf16_lossy(&units)
             }
             Err(_) => value.data.iter().map(|byte| char::from(*byte)).collect(),

@@ -5,7 +5,7 @@ use std::fmt;
 
 use anyhow::Context;
 use client::light::Secret;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
 
@@ -130,7 +130,7 @@ fn part(text: &str, length: usize) -> Option<&str> {
     fits.then_some(text)
 }
 
-fn letters(random: &mut impl Rng, count: usize) -> String {
+fn letters(random: &mut impl RngExt, count: usize) -> String {
     let letters = (0..count).filter_map(|_| LETTERS.choose(random));
     letters.map(|letter| char::from(*letter)).collect()
 }

@@ -38,7 +38,7 @@ pub fn table(header: &[&str], rows: Vec<Vec<String>>) {
 /// The same as text, without a final newline.
 pub fn table_text(header: &[&str], rows: Vec<Vec<String>>) -> String {
     let mut table = comfy_table::Table::new();
-    table.load_preset(comfy_table::presets::NOTHING).set_header(header).add_rows(rows);
+    table.load_style(comfy_table::presets::NOTHING).set_header(header).add_rows(rows);
     for column in table.column_iter_mut() {
         column.set_padding((0, 3));
     }

@@ -192,7 +192,7 @@ async fn remove(access: &Access, name: &str) -> anyhow::Result<()> {
 
 fn table(servers: &[Listed]) -> String {
     let mut table = comfy_table::Table::new();
-    table.load_preset(comfy_table::presets::NOTHING).set_header(["NAME", "URL", "STORE", "API"]);
+    table.load_style(comfy_table::presets::NOTHING).set_header(["NAME", "URL", "STORE", "API"]);
     for Listed { name, url, role, serving, .. } in servers {
         table.add_row([name.as_str(), url, role, if *serving { "serving" } else { "down" }]);
     }

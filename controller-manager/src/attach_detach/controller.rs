@@ -9,6 +9,7 @@ use client::cache::Term;
 use client::light::csi::{Attachment, Driver};
 use client::light::{Claim, Node, Pod, Volume};
 use client::{Delta, ObjectKey};
+use data_encoding::HEXLOWER;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
@@ -271,7 +272,7 @@ fn unique_name(volume: &Volume) -> String {
 /// Kubelets compute the same name.
 fn attachment_name(volume: &Volume, node: &str) -> String {
     let (driver, handle) = source(volume);
-    format!("csi-{:x}", Sha256::digest([handle, driver, node].concat()))
+    format!("csi-{}", HEXLOWER.encode(&Sha256::digest([handle, driver, node].concat())))
 }
 
 fn is_managed(node: &NodeVolumes) -> bool {

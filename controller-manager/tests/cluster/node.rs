@@ -55,7 +55,7 @@ async fn report(cluster: &Cluster, node: &str) {
 /// Renews the node's Lease while polled, with a clock that is years behind.
 async fn renew(cluster: &Cluster, node: &str) {
     let leases = cluster.api_in("kube-node-lease", "coordination.k8s.io/v1/leases");
-    for second in 0_u32.. {
+    for second in 0..u32::MAX {
         let (minutes, seconds, micros) = (second / 600 % 60, second / 10 % 60, second % 10);
         let time = format!("2001-01-01T00:{minutes:02}:{seconds:02}.{micros}00000Z");
         let patch = Patch::Merge(json!({"spec": {"renewTime": time}}));

@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use base::file::{self, Survives};
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -297,13 +298,13 @@ fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
 }
 
 fn file_name(text: &str) -> String {
-    format!("sha256-{:x}", Sha256::digest(text))
+    format!("sha256-{}", HEXLOWER.encode(&Sha256::digest(text)))
 }
 
 fn hash_of(credentials: &PullCredentials) -> String {
     let auth = &credentials.auth;
     let pair = serde_json::to_vec(&(&auth.username, &auth.password));
-    format!("{:x}", Sha256::digest(pair.expect("two texts always encode")))
+    HEXLOWER.encode(&Sha256::digest(pair.expect("two texts always encode")))
 }
 
 /// The image's name without tag and digest.

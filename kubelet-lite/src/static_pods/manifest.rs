@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use objects::decode::{Format, decode};
 use objects::fields::{text, text_or};
 use serde::Deserialize;
@@ -126,7 +127,7 @@ const HASH: &str = "kubernetes.io/config.hash";
 fn complete(object: &mut Value, node: &str) -> Result<(), String> {
     let schema = objects::schema::lookup("", "v1", "Pod").expect("the table has pods");
     schema.check_types(object).map_err(|error| error.to_string())?;
-    let hash = format!("{:.32x}", Sha256::digest(format!("{node} {object}")));
+    let hash = HEXLOWER.encode(&Sha256::digest(format!("{node} {object}"))[..16]);
     object["status"].take();
     object["spec"]["nodeName"] = node.into();
     object["metadata"] = serde_json::json!({

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use kubelet_lite::rest::{self, PatchKind};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -45,7 +46,7 @@ async fn bind_claim(cluster: &Cluster) {
 }
 
 async fn attach(cluster: &Cluster) {
-    let name = format!("csi-{:x}", Sha256::digest("hmockn1"));
+    let name = format!("csi-{}", HEXLOWER.encode(&Sha256::digest("hmockn1")));
     let attachment = json!({"apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
         "metadata": {"name": name},
         "spec": {"attacher": "mock", "nodeName": "n1", "source": {"persistentVolumeName": "pv"}}});

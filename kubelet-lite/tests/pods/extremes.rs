@@ -226,7 +226,7 @@ impl Kind {
             }
         }
         for number in 0..COMBINATIONS.0.min(valid.len()) {
-            let some: Vec<&Change> = valid.choose_multiple(random, COMBINATIONS.1).collect();
+            let some: Vec<&Change> = valid.sample(random, COMBINATIONS.1).collect();
             self.write(cluster, format!("some-{number}"), &some).await;
         }
         valid

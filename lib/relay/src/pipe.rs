@@ -42,7 +42,7 @@ impl Pipe {
         if let Some(pipe) = spare().pop() {
             return Some(pipe);
         }
-        OPEN.fetch_update(Relaxed, Relaxed, |open| (open < *LIMIT).then_some(open + 1)).ok()?;
+        OPEN.try_update(Relaxed, Relaxed, |open| (open < *LIMIT).then_some(open + 1)).ok()?;
         let Ok((reader, writer)) = open() else {
             OPEN.fetch_sub(1, Relaxed);
             return None;

@@ -51,8 +51,8 @@ impl<'a> Datapath<'a> {
             Role::Daemon { masquerades } => (DAEMON, None, *masquerades),
         };
         let is_daemon = source.is_none();
-        let backend = Some(conf.backend)
-            .filter(|_| is_daemon || view.remote_peers(underlay).next().is_some());
+        let backend =
+            (is_daemon || view.remote_peers(underlay).next().is_some()).then_some(conf.backend);
         let mtu = conf.mtu.unwrap_or(underlay.mtu).saturating_sub(conf.backend.overhead());
         let routed = matches!(conf.backend, Backend::Calico { .. });
         if let Role::Kubelet { directory, .. } = &self.config.role {

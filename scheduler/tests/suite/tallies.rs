@@ -1,6 +1,6 @@
 //! Tests of default spread, and of the counts that are kept between cycles.
 
-use rand::Rng;
+use rand::RngExt;
 use scheduler::cluster::Owners;
 use scheduler::verdict::verdicts;
 use serde_json::{Value, json};

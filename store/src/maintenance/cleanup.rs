@@ -38,7 +38,7 @@ impl Embedded {
         let allowance = self.config.wal_segment_bytes as u64 / SEGMENT_DIVISOR;
         let more = |spent: u64| Some(spent + cost).filter(|sum| *sum <= allowance);
         let spent = &self.published.space.cleanup_bytes;
-        spent.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
+        spent.try_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
     }
 
     /// A member that cannot read an entry stops, so one that does not answer counts as too old.

@@ -43,8 +43,8 @@ async fn members_have_no_name_before_they_start() {
     for number in 0..2 {
         cluster.open(number).await.expect("the member opens");
     }
-    for number in 0..2 {
-        cluster.members[number].ready().await;
+    for member in &cluster.members[..2] {
+        member.ready().await;
     }
     let names = |members: Vec<Member>| {
         let mut names: Vec<String> = members.into_iter().map(|member| member.name).collect();

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::any::load_any;
 use super::snapshot_test::{open, put, save_as};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use openraft::EntryPayload;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::sync::watch;
 
 use super::recovery::{WalError, read_back, recover};

@@ -47,7 +47,9 @@ pub fn serve(reads: &[&[u8]], filter: Filter) -> Outcome {
     let tasks = Tasks::default();
     let seen = Seen::default();
     let is_closed = Rc::new(AtomicBool::new(false));
-    let (receiver, mut sender) = tokio::io::simplex(usize::MAX);
+    let (receiver, mut sender) = tokio::io::duplex(usize::MAX);
+    // The unused half keeps the pipe open after the connection has ended.
+    let (receiver, _unused) = tokio::io::split(receiver);
     let socket = filter(Box::new(relay::Buffered(tokio::io::join(receiver, tokio::io::sink()))));
     let connection = connection(socket, tasks.clone(), seen.clone());
     let closing = is_closed.clone();
@@ -66,7 +68,7 @@ pub fn serve(reads: &[&[u8]], filter: Filter) -> Outcome {
 
 /// The bytes that a filter makes of these reads.
 pub fn filtered(reads: &[&[u8]], filter: Filter) -> Vec<u8> {
-    let (receiver, mut sender) = tokio::io::simplex(usize::MAX);
+    let (receiver, mut sender) = tokio::io::duplex(usize::MAX);
     let mut socket =
         filter(Box::new(relay::Buffered(tokio::io::join(receiver, tokio::io::sink()))));
     let mut output = Vec::new();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::memory::Budget;
 use bytes::Bytes;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use store_contract::KeyValue;
 

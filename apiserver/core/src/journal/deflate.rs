@@ -90,7 +90,7 @@ mod tests {
     use data_encoding::BASE64;
     use flate2::read::DeflateDecoder;
     use rand::rngs::StdRng;
-    use rand::{RngCore, SeedableRng};
+    use rand::{Rng, SeedableRng};
 
     use super::*;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use rand::RngCore;
+use rand::Rng;
 use store_contract::{Error, KeyRange, RangeRequest, Store};
 
 use super::keeper::{PACK_BYTES, PACK_RECORDS};

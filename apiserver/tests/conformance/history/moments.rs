@@ -6,7 +6,7 @@ use http::Method;
 use http::header::USER_AGENT;
 use objects::Identity;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use store::{PutRequest, Store};
 

@@ -120,7 +120,7 @@ async fn list(
         return output::json(&rows.iter().map(object).collect::<Vec<_>>());
     }
     let mut table = Table::new();
-    table.load_preset(comfy_table::presets::NOTHING);
+    table.load_style(comfy_table::presets::NOTHING);
     table.set_header(["TOKEN", "EXPIRES", "DESCRIPTION", "EXTRA GROUPS"]).add_rows(rows);
     println!("{table}");
     Ok(())

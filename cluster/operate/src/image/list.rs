@@ -31,7 +31,7 @@ pub(super) fn list(store: Option<Store>, format: OutputFlag) -> anyhow::Result<(
         return output::json(&images.iter().map(object).collect::<Vec<_>>());
     }
     let mut table = comfy_table::Table::new();
-    table.load_preset(comfy_table::presets::NOTHING);
+    table.load_style(comfy_table::presets::NOTHING);
     table.set_header(["IMAGE", "ID", "SIZE", "ON DISK"]);
     let mib = |bytes: u64| format!("{:.1} MiB", bytes as f64 / (1024.0 * 1024.0));
     for (disk_bytes, image) in &images {

@@ -18,6 +18,7 @@ use std::time::SystemTime;
 
 use base::file;
 use base::order::Order;
+use data_encoding::HEXLOWER;
 use runtime_contract::host::untrusted;
 use sha2::{Digest, Sha256};
 
@@ -171,8 +172,8 @@ impl Cache {
 
     /// The registry is part of the key, so that none obtains another's content by naming its digest.
     fn path(&self, registry: &str, digest: &str) -> PathBuf {
-        let key = Sha256::digest(format!("{registry} {digest}"));
-        self.directory.join(format!("{key:x}.{COMPLETE}"))
+        let key = HEXLOWER.encode(&Sha256::digest(format!("{registry} {digest}")));
+        self.directory.join(format!("{key}.{COMPLETE}"))
     }
 }
 

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
+use data_encoding::HEXLOWER;
 use runtime_contract::is_digest;
 use sha2::{Digest, Sha256};
 
@@ -20,7 +21,7 @@ pub(super) fn hex_of(digest: &str) -> Result<&str, Error> {
 }
 
 pub(super) fn of_hash(hash: Sha256) -> String {
-    format!("{PREFIX}{:x}", hash.finalize())
+    format!("{PREFIX}{}", HEXLOWER.encode(&hash.finalize()))
 }
 
 pub fn of_bytes(bytes: &[u8]) -> String {
@@ -44,7 +45,20 @@ pub(super) fn of_content(mut content: impl Read, path: &Path) -> Result<String, 
 
 /// Feeds the rest of `file` to `hash` and returns how many bytes that were.
 pub(super) fn hash_rest(file: &mut impl Read, hash: &mut Sha256) -> io::Result<u64> {
-    io::copy(&mut BufReader::with_capacity(128 * 1024, file), hash)
+    io::copy(&mut BufReader::with_capacity(128 * 1024, file), &mut HashWriter(hash))
+}
+
+struct HashWriter<'a>(&'a mut Sha256);
+
+impl io::Write for HashWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.update(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// The OCI ChainID of each layer, from the bottom up: it names a layer together with those below.

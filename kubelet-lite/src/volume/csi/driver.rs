@@ -67,8 +67,7 @@ impl Driver {
     ) -> Result<(), Fault> {
         let answer = self.client.unary(&format!("/csi.v1.Node/{method}"), request, TIMEOUT).await;
         // The events about these two name the step themselves.
-        let step =
-            Some(method).filter(|_| !matches!(method, "NodePublishVolume" | "NodeExpandVolume"));
+        let step = (!matches!(method, "NodePublishVolume" | "NodeExpandVolume")).then_some(method);
         answer.map_err(|status| Fault::Driver { step, status })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -110,7 +111,7 @@ pub async fn of_node(layout: &Layout) -> Result<Vec<Record>, Error> {
 }
 
 pub fn digest(parts: &[&str]) -> String {
-    format!("{:x}", Sha256::digest(parts.concat()))
+    HEXLOWER.encode(&Sha256::digest(parts.concat()))
 }
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ impl Histogram {
     fn add_to_sum(&self, seconds: f64) {
         let add = |bits: u64| Some((f64::from_bits(bits) + seconds).to_bits());
         // Cannot fail: `add` always has a value.
-        let _ = self.sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ = self.sum.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 
     /// Each upper bound in seconds with the number of durations between the previous bound and it.

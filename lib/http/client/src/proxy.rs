@@ -65,7 +65,7 @@ impl Proxies {
             entry => entry.strip_suffix(&port).unwrap_or(entry).trim_matches(['*', '[', ']']),
         });
         let matcher = Matcher::builder().all(&self.all).http(&self.http).https(&self.https);
-        matcher.no(exceptions.collect::<Vec<_>>().join(",")).build().intercept(url)
+        matcher.no(exceptions.collect::<Vec<_>>().join(",")).build_lossy().intercept(url)
     }
 }
 

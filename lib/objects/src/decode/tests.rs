@@ -45,6 +45,8 @@ fn yaml_scalars_are_those_of_yaml_1_1() {
         ("off", json!(false)),
         ("True", json!(true)),
         ("0644", json!(420)),
+        ("08", json!(8.0)),
+        ("0X1F", json!(31)),
         ("0o644", json!(420)),
         ("0x1f", json!(31)),
         ("1e3", json!(1000.0)),

@@ -242,6 +242,7 @@ fn message(peer: Peer<'_>, head: &Parts, upload: &Upload) -> Result<Request<Uplo
     Ok(request)
 }
 
+#[expect(clippy::result_large_err, reason = "hyper returns the request that it has not sent")]
 async fn exchange(
     link: &mut Link,
     request: Request<Upload>,

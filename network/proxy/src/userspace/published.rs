@@ -30,7 +30,7 @@ impl Counted {
     fn take() -> io::Result<Self> {
         let limit = most_sockets();
         let next = |count| (count < limit).then_some(count + 1);
-        COUNT.fetch_update(Relaxed, Relaxed, next).map(|_| Self).map_err(|_| {
+        COUNT.try_update(Relaxed, Relaxed, next).map(|_| Self).map_err(|_| {
             let reason = format!(
                 "the open files of this process suffice for {limit} published ports at most"
             );

@@ -2,7 +2,7 @@
 //! right kind.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 mod requests;
 mod watches;

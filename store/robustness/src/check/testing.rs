@@ -8,7 +8,7 @@ mod watches;
 use std::collections::{BTreeMap, HashSet};
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::model::{Change, Model};
 use crate::history::*;

@@ -1,7 +1,7 @@
 //! Generator of random requests from a seed.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::types::*;
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use store_proto::authpb;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::auth_client::AuthClient;

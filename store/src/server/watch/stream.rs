@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use rand::Rng;
+use rand::RngExt;
 use store_proto::etcdserverpb as pb;
 use tokio::time::Interval;
 use tonic::{Code, Status, Streaming};

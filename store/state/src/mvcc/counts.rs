@@ -104,7 +104,7 @@ fn growth(state: &State, range: &KeyRange, from: i64, to: i64) -> i64 {
 #[cfg(test)]
 mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
     use crate::command::Command;

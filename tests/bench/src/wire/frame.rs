@@ -230,7 +230,7 @@ impl Http2 {
                 Frame::GoAway { code: number(&payload[4..]), reason: &payload[8..] }
             }
             SETTINGS if flags & ACK == 0 => {
-                for setting in payload.chunks_exact(6) {
+                for setting in payload.as_chunks::<6>().0 {
                     if setting[..2] == [0, 4] {
                         let new = i64::from(number(&setting[2..]));
                         let change = new - self.initial_window;

@@ -11,7 +11,7 @@ mod lookup;
 pub mod procfs;
 mod root;
 
-pub use self::root::Root;
+pub use self::root::{InodeType, Root};
 
 pub mod error {
     use std::path::{Path, PathBuf};
@@ -24,7 +24,18 @@ pub mod error {
         source: io::Error,
     }
 
+    /// The cause of an [`Error`].
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ErrorKind {
+        /// With the `errno`, unless a check of this crate has failed.
+        OsError(Option<i32>),
+    }
+
     impl Error {
+        pub fn kind(&self) -> ErrorKind {
+            ErrorKind::OsError(self.source.raw_os_error())
+        }
+
         pub(crate) fn new(path: &Path, source: io::Error) -> Self {
             Self { path: path.to_owned(), source }
         }

@@ -1,7 +1,7 @@
 //! The one system call by which paths are resolved.
 
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
 
 use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
@@ -12,7 +12,7 @@ const MAX_ATTEMPTS: usize = 1024;
 
 /// Opens `path` from `directory`. It never follows a link of `/proc` to an open file or another root.
 pub(crate) fn open(
-    directory: &OwnedFd,
+    directory: &impl AsFd,
     path: &Path,
     flags: OFlags,
     mode: Mode,

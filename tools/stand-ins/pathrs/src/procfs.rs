@@ -1,13 +1,17 @@
 //! Files of `/proc`, in a process whose mounts a pod may have chosen.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::os::unix::ffi::OsStringExt;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::{
-    MemfdFlags, Mode, OFlags, PROC_SUPER_MAGIC, ResolveFlags, fstat, fstatfs, memfd_create,
+    MemfdFlags, Mode, OFlags, PROC_SUPER_MAGIC, ResolveFlags, fstat, fstatfs, memfd_create, openat,
+    readlinkat,
 };
+use rustix::io::Errno;
 use rustix::mount::{FsMountFlags, FsOpenFlags, MountAttrFlags, fsconfig_create, fsmount, fsopen};
 
 use crate::error::Error;
@@ -23,6 +27,21 @@ const ROOT_INODE: u64 = 1;
 pub enum ProcfsBase {
     ProcRoot,
     ProcSelf,
+    ProcThreadSelf,
+    ProcPid(u32),
+}
+
+impl ProcfsBase {
+    /// Calls `access` with the path from the top of `/proc`.
+    fn with<T>(self, path: &Path, access: impl FnOnce(&Path) -> io::Result<T>) -> Result<T, Error> {
+        let path = match self {
+            Self::ProcRoot => path.to_owned(),
+            Self::ProcSelf => Path::new("self").join(path),
+            Self::ProcThreadSelf => Path::new("thread-self").join(path),
+            Self::ProcPid(pid) => Path::new(&pid.to_string()).join(path),
+        };
+        access(&path).map_err(|error| Error::new(&Path::new(PROC).join(path), error))
+    }
 }
 
 /// Opens the kernel's own files, and never one that is mounted in their place.
@@ -41,11 +60,37 @@ impl ProcfsHandle {
         path: impl AsRef<Path>,
         flags: OpenFlags,
     ) -> Result<File, Error> {
-        let path = match base {
-            ProcfsBase::ProcRoot => path.as_ref().to_owned(),
-            ProcfsBase::ProcSelf => Path::new("self").join(path),
-        };
-        open(&path, flags.0).map_err(|error| Error::new(&Path::new(PROC).join(path), error))
+        base.with(path.as_ref(), |path| open(path, flags.0))
+    }
+
+    /// The target of a link such as `fd/3`.
+    pub fn readlink(&self, base: ProcfsBase, path: impl AsRef<Path>) -> Result<PathBuf, Error> {
+        base.with(path.as_ref(), |path| {
+            let target = readlinkat(open(path, OFlags::PATH)?, "", Vec::new())?;
+            Ok(OsString::from_vec(target.into_bytes()).into())
+        })
+    }
+
+    /// Opens the file to which a link such as `fd/3` leads.
+    pub fn open_follow(
+        &self,
+        base: ProcfsBase,
+        path: impl AsRef<Path>,
+        flags: OpenFlags,
+    ) -> Result<File, Error> {
+        base.with(path.as_ref(), |path| {
+            let (parent, name) = path.parent().zip(path.file_name()).ok_or(Errno::INVAL)?;
+            let parent = open(parent, OFlags::PATH | OFlags::DIRECTORY)?;
+            // The last step cannot be confined, so this first fails if a mount covers the link.
+            lookup::open(
+                &parent,
+                name.as_ref(),
+                OFlags::PATH | OFlags::NOFOLLOW,
+                Mode::empty(),
+                ResolveFlags::NO_XDEV,
+            )?;
+            Ok(openat(&parent, name, flags.0 | OFlags::CLOEXEC, Mode::empty())?.into())
+        })
     }
 }
 
@@ -126,6 +171,20 @@ mod tests {
     #[test]
     fn only_bytes_that_are_not_utf8_are_escaped() {
         assert_eq!(escape(b"/B\xfcro /B\xc3\xbcro \xe2\x82\n"), "/B\\374ro /Büro \\342\\202\n");
+    }
+
+    #[test]
+    fn a_descriptors_link_can_be_read_and_followed() -> Result<(), Box<dyn std::error::Error>> {
+        use std::os::fd::AsRawFd;
+
+        let mut file = tempfile::NamedTempFile::new()?;
+        file.write_all(b"content")?;
+        let (base, link) = (ProcfsBase::ProcThreadSelf, format!("fd/{}", file.as_raw_fd()));
+        assert_eq!(ProcfsHandle.readlink(base, &link)?, file.path().canonicalize()?);
+        let followed = ProcfsHandle.open_follow(base, &link, OpenFlags::O_RDONLY)?;
+        assert_eq!(io::read_to_string(followed)?, "content");
+        assert!(ProcfsHandle.open_follow(base, "root/dev/null", OpenFlags::O_RDONLY).is_err());
+        Ok(())
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::fs::{File, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -16,6 +16,12 @@ use crate::lookup;
 /// A directory that stands for `/`, also in the targets of links. No path leads out of it.
 #[derive(Debug)]
 pub struct Root(OwnedFd);
+
+/// The kinds of file that libcontainer has [`Root::create`] make.
+#[derive(Debug)]
+pub enum InodeType {
+    Directory(Permissions),
+}
 
 impl Root {
     pub fn open(path: impl AsRef<Path>) -> Result<Self, Error> {
@@ -40,6 +46,18 @@ impl Root {
         let flags = flags.0 | OFlags::CREATE | OFlags::NOFOLLOW;
         let created = self.lookup(path.as_ref(), flags, Mode::from_raw_mode(permissions.mode()));
         created.map(File::from).map_err(|error| Error::new(path.as_ref(), error))
+    }
+
+    /// Fails if the parent is missing, or if anything is at `path`.
+    pub fn create(&self, path: impl AsRef<Path>, inode: &InodeType) -> Result<(), Error> {
+        let (path, InodeType::Directory(permissions)) = (path.as_ref(), inode);
+        let create = || -> io::Result<()> {
+            let name = path.file_name().ok_or(Errno::INVAL)?;
+            let parent = Path::new("/").join(path).with_file_name("");
+            let parent = self.lookup(&parent, OFlags::PATH | OFlags::DIRECTORY, Mode::empty())?;
+            Ok(mkdirat(&parent, name, Mode::from_raw_mode(permissions.mode()))?)
+        };
+        create().map_err(|error| Error::new(path, error))
     }
 
     /// Creates a directory with its parents. Fails at a link that leads nowhere.
@@ -78,6 +96,12 @@ impl Root {
     }
 }
 
+impl AsFd for Root {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::fs;
@@ -102,6 +126,13 @@ mod tests {
         root.mkdir_all("/up/../outside/a/b", &permissions)?;
         create("up/outside/a/c")?;
         assert!(inside.join("outside/a/b").is_dir() && inside.join("outside/a/c").is_file());
+        let directory = InodeType::Directory(permissions.clone());
+        root.create("up/outside/d", &directory)?;
+        assert!(inside.join("outside/d").is_dir());
+        for path in ["/file", "/outside/d", "/missing/d", "/outside/.."] {
+            assert!(root.create(path, &directory).is_err(), "{path}");
+        }
+        assert!(root.create("/absolute/a", &directory).is_err());
         assert!(root.mkdir_all("/absolute/a", &permissions).is_err());
         assert!(root.mkdir_all("/outside/a/c", &permissions).is_err());
         assert!(root.resolve("/absolute").is_err() && create("/file").is_err());

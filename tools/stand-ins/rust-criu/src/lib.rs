@@ -40,6 +40,10 @@ impl Criu {
         match *self {}
     }
 
+    pub fn set_page_server(&mut self, _address: String, _port: i32) {
+        match *self {}
+    }
+
     pub fn set_external_mount(&mut self, _key: String, _value: String) {
         match *self {}
     }
@@ -59,6 +63,7 @@ macro_rules! setters {
 setters! {
     add_external: String,
     cgroups_mode: CgMode,
+    set_empty_net_ns: bool,
     set_ext_unix_sk: bool,
     set_file_locks: bool,
     set_images_dir_fd: RawFd,
@@ -72,6 +77,7 @@ setters! {
     set_root: String,
     set_shell_job: bool,
     set_tcp_established: bool,
+    set_tcp_skip_in_flight: bool,
     set_work_dir_fd: RawFd,
 }
 

@@ -12,7 +12,7 @@ use crate::cache::Entry;
 
 /// Most names, and the one grant that most subjects have, lie in the table itself: there they cost no
 /// further miss in the processor's caches.
-type Name = SmallVec<[u8; 48]>;
+type Name = SmallVec<u8, 48>;
 
 /// Seeded at random, and several times as quick as the standard hash for short keys.
 type Map<V> = std::collections::HashMap<Name, V, foldhash::fast::RandomState>;
@@ -24,7 +24,7 @@ pub struct Grant {
     pub reason: Arc<str>,
 }
 
-type Grants = Map<SmallVec<[Grant; 1]>>;
+type Grants = Map<SmallVec<Grant, 1>>;
 
 #[derive(Default)]
 struct Subjects {

@@ -10,7 +10,7 @@ use crate::request::{Attributes, Path};
 const LONG: u8 = u8::MAX;
 
 /// A role of one or two rules needs no allocation.
-type Buffer = SmallVec<[u8; 64]>;
+type Buffer = SmallVec<u8, 64>;
 
 pub struct CompiledRole {
     resources: ResourceBits,
@@ -85,7 +85,7 @@ fn push_piece(out: &mut Buffer, piece: &[u8]) {
         Ok(length) if length < LONG => out.push(length),
         _ => out.extend([LONG].into_iter().chain((piece.len() as u32).to_le_bytes())),
     }
-    out.extend_from_slice(piece);
+    out.extend(piece);
 }
 
 struct Pieces<'a>(&'a [u8]);

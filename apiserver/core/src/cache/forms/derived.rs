@@ -57,7 +57,7 @@ enum Kept {
     Entry(Arc<Entry>),
 }
 
-type Forms = SmallVec<[(FormKey, Kept); 1]>;
+type Forms = SmallVec<(FormKey, Kept), 1>;
 
 #[derive(Default)]
 struct Made {

@@ -62,7 +62,7 @@ mod tests {
     use flate2::Compression;
     use flate2::write::GzEncoder;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
 

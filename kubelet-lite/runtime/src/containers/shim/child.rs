@@ -71,7 +71,7 @@ impl Child<'_> {
         drop(writer);
         let explain =
             |reason| reported_error(&errors).unwrap_or_else(|| with_output(reason, &output.shim));
-        let mut container = built.map_err(explain)?;
+        let (mut container, _terminal) = built.map_err(explain)?;
         let pid = container.pid().ok_or("libcontainer did not return a pid")?;
         if let Some(score) = self.oom_score_adj {
             oom::set_score(&pid.to_string(), score);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::history::{
     Body, Compare, CompareResult, Delete, KeyValue, Op, Outcome, Put, Range, Refusal, Request,

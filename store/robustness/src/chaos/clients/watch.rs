@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::SinkExt;
 use futures::channel::mpsc;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::watch_request::RequestUnion;
 use tokio::time::Instant;

@@ -12,7 +12,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use base::file::optional;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::journal::{Name, PAGE, Pages};

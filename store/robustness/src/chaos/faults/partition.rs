@@ -1,6 +1,6 @@
 //! Fault: network partitions.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Environment;
 use crate::chaos::cluster::ClusterError;

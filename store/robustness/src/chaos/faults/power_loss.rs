@@ -3,7 +3,7 @@
 use super::Environment;
 use crate::chaos::cluster::ClusterError;
 use crate::chaos::disk::LossMode;
-use rand::Rng;
+use rand::RngExt;
 
 const DOWN_TIME: std::ops::Range<u64> = 100..3000;
 

@@ -1,6 +1,6 @@
 //! Random requests of the generated histories.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Generator, Lease};
 use crate::history::*;

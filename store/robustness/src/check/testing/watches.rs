@@ -1,6 +1,6 @@
 //! Watches of the generated histories.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Generator, OpenWatch};
 use crate::check::model::contains;
