@@ -28,6 +28,9 @@ jobs:
           repository: RustSec/advisory-db
           path: target/advisory-db
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - name: Free disk space and allow rootless clusters
         run: |
           sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup

@@ -27,6 +27,12 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - name: Check the tag against the version and the changelog
         if: github.ref_type == 'tag'
         run: tools/packaging/notes "$GITHUB_REF_NAME"
@@ -77,6 +83,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - uses: actions/download-artifact@v4
         with:
           pattern: "*-linux-musl"

@@ -1,7 +1,7 @@
 // These are the oldest versions that serve, since a user's module is raised to them. tests/go.mod has the newest.
 module coracle-kube
 
-go 1.25.7
+go 1.27.0
 
 require (
 	k8s.io/client-go v0.35.3

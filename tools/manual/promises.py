@@ -1,11 +1,10 @@
 """The comparison of tests/promises.toml with the guarantees and advisories of the manual, and with the tests that exist."""
 
 import re
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-
-import tomllib
 
 TABLE = "tests/promises.toml"
 GUARANTEES = "docs/reference/guarantees.md"

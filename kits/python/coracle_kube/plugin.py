@@ -41,7 +41,7 @@ def coracle_session(coracle_options: Options) -> Iterator[Cluster]:
 
 # The old form of a wrapper, since a plug-in that an older pytest cannot load would break all of its runs.
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, Any]:
     """Adds the summaries and logs of a test's clusters to the output that pytest shows if the test fails."""
     outcome = yield
     for name, value in getattr(item, "funcargs", {}).items():

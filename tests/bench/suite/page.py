@@ -6,11 +6,10 @@ chart, or `machine`.
 
 import os
 import re
+import tomllib
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
-
-import tomllib
 
 from . import charts
 from .excerpts import EXCERPTS

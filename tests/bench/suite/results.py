@@ -67,12 +67,12 @@ class Results:
     # Rows that other commands than `run` measure.
     separate: dict[str, Outcome] = field(default_factory=dict)
     # Later runs of some rows, each with its own machine and build. No row is in two runs.
-    added: list["Results"] = field(default_factory=list)
+    added: list[Results] = field(default_factory=list)
 
-    def run_of(self, name: str) -> "Results":
+    def run_of(self, name: str) -> Results:
         return next((run for run in self.added if name in run.rows), self)
 
-    def plus(self, later: "Results") -> "Results":
+    def plus(self, later: Results) -> Results:
         """These results, with the rows of a later run in place of their former figures."""
         first, *others = (
             replace(run, rows={name: row for name, row in run.rows.items() if name not in later.rows})

@@ -9,9 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from http.client import HTTPException
 from pathlib import Path
-from typing import TypeVar
 
-T = TypeVar("T")
 Word = str | Path
 # Seconds for any one command or wait.
 TIMEOUT = int(os.environ.get("TIMEOUT", "120"))
@@ -67,7 +65,7 @@ class Process(subprocess.Popen[bytes]):
             return self.wait()
 
 
-def until(
+def until[T](
     what: str,
     look: Callable[[], T],
     holds: Callable[[T], object] = bool,

@@ -31,7 +31,7 @@ def _respond(review: Object) -> Object:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: "Webhooks"
+    server: Webhooks
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 

@@ -1,8 +1,7 @@
 """The gate does not run the install trial, so this test tells the editor of a page who would break it."""
 
-import unittest
-
 import tomllib
+import unittest
 
 from install.pages import ROOT, Pages
 

@@ -26,7 +26,7 @@ class Suite:
     name: str
     package: str
 
-    def build(self, into: Path) -> "Built":
+    def build(self, into: Path) -> Built:
         """Compiles the test binary, unless the one for these pins is there."""
         go = ["env", "CGO_ENABLED=0", "go", "-C", str(HERE)]
         listed = run(*go, "list", "-f", "{{.Module.Version}} {{.Dir}}", self.package, timeout=BUILD_TIMEOUT)

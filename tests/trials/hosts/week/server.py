@@ -7,14 +7,13 @@ import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from lab import run, until
 from lab.vm import world
 from lab.vm.image import Image
 from lab.vm.machine import DATA_MOUNT, Hardware, Machine
 
-T = TypeVar("T")
 # Seconds for a long command, a wait, and one attempt within a wait. All allow for emulation on a busy host.
 DEADLINE = 900
 WAIT_TIMEOUT = 360
@@ -27,7 +26,7 @@ DOWNLOAD = "/root/coracle"
 PAGE = "the page of the week"
 
 
-def eventually(what: str, look: Callable[[], T], holds: Callable[[T], object] = bool) -> T:
+def eventually[T](what: str, look: Callable[[], T], holds: Callable[[T], object] = bool) -> T:
     return until(what, look, holds, pause=3, timeout=WAIT_TIMEOUT)
 
 
