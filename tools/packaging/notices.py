@@ -58,8 +58,9 @@ def declared_text(package: dict[str, Any]) -> str:
     choices = [] if " AND " in expression else re.split(r" OR | ?/ ?", expression)
     if "Apache-2.0" in choices:
         return standard_text("Apache-2.0")
-    if "MIT" in choices and package["authors"]:
-        return standard_text("MIT").replace("<year> <copyright holders>", ", ".join(package["authors"]))
+    holders = ", ".join(package["authors"]) or (package["repository"] and f"the authors of {package['repository']}")
+    if "MIT" in choices and holders:
+        return standard_text("MIT").replace("<year> <copyright holders>", holders)
     raise MissingLicense(f"{package['name']} has no licence file, and declared_text() has no text for '{expression}'")
 
 
@@ -69,10 +70,7 @@ def crate(package: dict[str, Any]) -> Work:
     named = (path for path in root.rglob("*") if LICENSE_FILE.search(path.relative_to(root).as_posix()))
     files = sorted(path for path in named if path.is_file() and path.suffix not in NOT_TEXT)
     texts = [read(path) for path in files]
-    has_own = any(path.parent == root and not path.name.upper().startswith("NOTICE") for path in files)
-    # The bindings that a C library publishes name no authors of their own, and share its licence.
-    shares_bundled = not package["authors"] and any(text.startswith(f"{package['license']} License") for text in texts)
-    if not has_own and not shares_bundled:
+    if not any(path.parent == root and not path.name.upper().startswith("NOTICE") for path in files):
         texts.insert(0, declared_text(package))
     lines = [f"{package['name']} {package['version']}", package["license"], package["repository"], *package["authors"]]
     return Work("\n".join(filter(None, lines)), tuple(texts))

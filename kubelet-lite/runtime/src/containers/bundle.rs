@@ -195,7 +195,7 @@ impl Creation {
         hooks::add(&mut config, &self.config.hooks);
         self.limit_huge_pages(&mut config);
         if let Some(rootless) = &self.rootless {
-            rootless.adapt(&mut config, HostNamespaces::of(&self.pod));
+            rootless.adapt(&mut config, HostNamespaces::of(&self.pod), self.pod.program.as_deref());
         }
         if !security.privileged {
             self.confine(&mut config, &capabilities)?;

@@ -1,7 +1,7 @@
 //! `launch.json`: the shim's part in a start, beside the OCI configuration, which is adapted to it.
 //!
-//! libcontainer sets neither id mappings nor propagation on single mounts, and root of a user
-//! namespace cannot enter the data directory. So the shim prepares such sources on a stage, in a mount
+//! libcontainer sets no id mappings on single mounts, and one propagation for a whole tree of them. Root of a
+//! user namespace cannot enter the data directory. So the shim prepares such sources on a stage, in a mount
 //! namespace that lasts for the start only. The host never sees these mounts: no crash leaves one.
 //!
 //! A volume inside another one is mounted there too, and libcontainer gets the outer one only: it would
@@ -21,7 +21,7 @@ use runtime_contract::{IdRange, Mount, Propagation};
 const FILE: &str = "launch.json";
 /// Covered by the stage: a mount point of every host that all users reach and no start needs.
 pub(crate) const STAGE: &str = "/dev/pts";
-/// Place of a volume for `/dev` until libcontainer, which would write into it, is done.
+/// Place of a volume for `/dev` until libcontainer has filled the usual one.
 pub(crate) const DEFERRED_DEV: &str = "/dev/.volume";
 
 const READ_ONLY: u64 = 1;
@@ -83,6 +83,10 @@ impl Launch {
         if pod.users.is_some() || widest != Propagation::None || nests {
             for (mount, holder) in binds(config).zip(holders) {
                 let (source, propagation) = (path_of(&mount["source"]), propagation(mount));
+                // libcontainer would also give it to the volumes inside this one.
+                if pod.program.is_none() {
+                    take_option(mount, option(propagation));
+                }
                 // The volumes of an image lie beside its root, with mapped ids already.
                 let keeps_ids = source.starts_with(base::file::parent(&rootfs))
                     || source == directory.shm()
@@ -106,7 +110,7 @@ impl Launch {
                 mounts.retain(|mount| !mount.is_null());
             }
         }
-        // libcontainer knows the names without `r`, and takes them as recursive.
+        // libcontainer takes the names without `r` as recursive, and that of an earlier shim knows no others.
         config["linux"]["rootfsPropagation"] = json!(&option(widest)[1..]);
         if pod.is_gvisor() {
             mark_for_gvisor(config, &pod.id);

@@ -1,6 +1,6 @@
 //! The places in a container that its mounts may cover.
 //!
-//! libcontainer keeps a target within the container's root, but mounts a volume wherever links lead. It
+//! libcontainer keeps a target within the container's root, but follows links into `/dev` and `/sys`. It
 //! then fills `/dev` and protects `/proc` and the cgroups by their paths. So each target is resolved
 //! here first, through the image and the mounts before it. Another container can change a shared volume
 //! afterwards, so a target in a volume is left to the shim, which follows no link (see `launch`).

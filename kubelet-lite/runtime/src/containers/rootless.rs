@@ -25,6 +25,8 @@ pub(crate) struct Rootless {
     /// True if the node has a cgroup in which it limits memory and processes.
     pub(crate) limits: bool,
     limits_cpu: bool,
+    /// False if the node may create no cgroup at all.
+    has_cgroups: bool,
 }
 
 impl Rootless {
@@ -44,6 +46,7 @@ impl Rootless {
             sets_groups: setgroups.trim() != "deny",
             limits: limits.is_ok(),
             limits_cpu: limits == Ok(true),
+            has_cgroups: limits.is_ok() || cgroup::check_writable().is_ok(),
         })
     }
 
@@ -77,9 +80,13 @@ impl Rootless {
         Ok(())
     }
 
-    /// Adapts an OCI runtime configuration.
-    pub(crate) fn adapt(&self, config: &mut Value, host: HostNamespaces) {
+    /// Adapts an OCI runtime configuration for `program`, or for libcontainer.
+    pub(crate) fn adapt(&self, config: &mut Value, host: HostNamespaces, program: Option<&Path>) {
         if let Some(linux) = config["linux"].as_object_mut() {
+            // libcontainer does without a cgroup only if none is named.
+            if !self.has_cgroups && program.is_none() {
+                linux.remove("cgroupsPath");
+            }
             match linux.get_mut("resources").and_then(Value::as_object_mut) {
                 // The host's permissions decide on devices; no user may create one.
                 Some(resources) if self.limits => {
@@ -152,7 +159,14 @@ mod tests {
 
     fn rootless(map: &str, sets_groups: bool) -> Rootless {
         let ids = Ids::parse(map);
-        Rootless { users: ids.clone(), groups: ids, sets_groups, limits: false, limits_cpu: false }
+        Rootless {
+            users: ids.clone(),
+            groups: ids,
+            sets_groups,
+            limits: false,
+            limits_cpu: false,
+            has_cgroups: false,
+        }
     }
 
     #[test]
@@ -196,10 +210,10 @@ mod tests {
                 { "destination": "/sys", "type": "sysfs", "source": "sysfs", "options": ["ro"] },
                 { "destination": "/dev/pts", "type": "devpts", "options": ["mode=0620", "gid=5"] },
             ],
-            "linux": { "resources": { "memory": { "limit": 1 } } },
+            "linux": { "cgroupsPath": "/pod/container", "resources": { "memory": { "limit": 1 } } },
         });
         let host = HostNamespaces { network: true, ..HostNamespaces::default() };
-        rootless("0 1000 1", false).adapt(&mut config, host);
+        rootless("0 1000 1", false).adapt(&mut config, host, None);
         let expected = json!({
             "process": { "user": { "uid": 0, "gid": 0 } },
             "mounts": [

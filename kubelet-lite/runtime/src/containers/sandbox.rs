@@ -457,7 +457,7 @@ fn prepare(
     };
     let mut config = spec.to_json();
     if let Some(rootless) = rootless {
-        rootless.adapt(&mut config, HostNamespaces::of(record));
+        rootless.adapt(&mut config, HostNamespaces::of(record), record.program.as_deref());
     }
     let launch = Launch::plan(&mut config, record, directory, &Default::default());
     let written = || -> std::io::Result<()> {

@@ -2,9 +2,9 @@
 # shellcheck shell=bash disable=SC2154 # The script that sources it sets the variables.
 python=$cache/streams/python jars=$cache/streams/jars
 if [ ! -d "$python" ]; then
-    python3 -m pip install --quiet --no-warn-conflicts --target "$python" 'kubernetes==37.*' 'kr8s==0.20.*' 'ansible-core==2.19.*'
+    python3 -m pip install --quiet --no-warn-conflicts --target "$python" 'kubernetes==37.*' 'kr8s==0.20.*' 'ansible-core==2.22.*'
     # The package has a hundred collections, of which one is needed.
-    python3 -m pip download --quiet --no-deps --dest "$work" 'ansible==12.*'
+    python3 -m pip download --quiet --no-deps --dest "$work" 'ansible==15.*'
     python3 - "$work"/ansible-*.whl "$python" <<'PYTHON'
 import sys, zipfile
 wheel = zipfile.ZipFile(sys.argv[1])

@@ -108,7 +108,7 @@ pub(crate) fn check_delegated() -> Result<bool, String> {
     }
 }
 
-fn check_writable() -> Result<(), String> {
+pub(crate) fn check_writable() -> Result<(), String> {
     let hierarchies = hierarchies();
     let Some(first) = hierarchies.first() else {
         return Err(format!("no cgroup hierarchy is mounted at {}", root().display()));

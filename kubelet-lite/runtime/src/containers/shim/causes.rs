@@ -1,7 +1,7 @@
 //! The causes of libcontainer's failures.
 //!
-//! Its forks send back the first line of an error only, such as "failed to prepare rootfs". The path and
-//! the errno are in the events that they log, so these go to a pipe that the forks inherit.
+//! Its forks send back errors such as "failed to prepare rootfs", which often lack the path. That is in the
+//! events that they log, so these go to a pipe that the forks inherit.
 //! That log is no stable interface, so a test checks real failures.
 
 use std::fmt::Debug;
@@ -18,7 +18,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 /// Stands before the message of a fork in libcontainer's error.
-const OF_FORK: &str = "error in executing process : ";
+const OF_FORK: &str = "exec process failed with error ";
 /// Beginnings of events that only pass an error on.
 const RELAYS: [&str; 3] = ["failed to initialize", "failed to run", "failed to wait"];
 /// Beginning of the debug event with the arguments of each hook. Another has its variables, and is not used.
@@ -170,7 +170,7 @@ mod tests {
             ("failed to initialize container process: failed to prepare rootfs", ""),
         ];
         let notes = notes.map(|(text, cause)| Note { text: text.into(), cause: cause.into() });
-        let error = format!("exec process failed with error {OF_FORK}failed to prepare rootfs");
+        let error = format!("failed to create container: {OF_FORK}failed to prepare rootfs");
         assert_eq!(
             describe(&error, &notes, Path::new("/")),
             "failed to prepare rootfs: mount at \"/a b\": EPERM: Operation not permitted"

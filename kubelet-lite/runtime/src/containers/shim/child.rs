@@ -59,6 +59,9 @@ impl Child<'_> {
             };
             return started.map_err(|error| error.to_string());
         }
+        // Forks inherit it. libcontainer sets it only for a container that joins a namespace.
+        nix::sys::prctl::set_dumpable(false)
+            .map_err(|errno| format!("become non-dumpable: {errno}"))?;
         let (errors, mut executor, writer) = self.executor(&spec)?;
         executor.is_first = true;
         executor.covers_dev = launch.defers_dev;

@@ -17,7 +17,6 @@ use libcontainer::workload::{
 use nix::mount::{MsFlags, mount};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::Signal;
-use rustix::fs::{Mode, OFlags, ResolveFlags, fchmod, openat2};
 
 use super::{inherited, mount_check, privileges, terminal};
 use crate::containers::launch::DEFERRED_DEV;
@@ -87,8 +86,6 @@ impl PodExecutor {
         privileges::confirm_user(user)?;
         if self.is_first {
             mount_check::check(spec)?;
-            close_device_directories(spec)
-                .map_err(|error| format!("directories in /dev: {error}"))?;
         } else {
             inherited::replace_null_input().map_err(|error| format!("standard input: {error}"))?;
         }
@@ -143,22 +140,6 @@ pub(super) fn reported_error(mut errors: &File) -> Option<String> {
     let _ = (&mut errors).take(ERROR_LIMIT).read_to_end(&mut bytes);
     let text = String::from_utf8_lossy(&bytes).trim().to_owned();
     (!text.is_empty()).then_some(text)
-}
-
-/// libcontainer creates the parents of device nodes with mode 0777.
-fn close_device_directories(spec: &Spec) -> std::io::Result<()> {
-    let dev = File::open("/dev")?;
-    let nodes = spec.linux().iter().flat_map(|linux| linux.devices().iter().flatten());
-    let below = nodes.filter_map(|node| node.path().strip_prefix("/dev").ok());
-    let flags = OFlags::DIRECTORY | OFlags::CLOEXEC;
-    let within = ResolveFlags::BENEATH | ResolveFlags::NO_XDEV | ResolveFlags::NO_SYMLINKS;
-    for parent in below.flat_map(|node| node.ancestors().skip(1)) {
-        // A volume in that place does not open, and keeps its mode.
-        if let Ok(directory) = openat2(&dev, parent, flags, Mode::empty(), within) {
-            fchmod(&directory, Mode::from_raw_mode(0o755))?;
-        }
-    }
-    Ok(())
 }
 
 /// Arguments of the exec.

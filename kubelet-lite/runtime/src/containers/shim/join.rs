@@ -100,9 +100,10 @@ impl Join<'_> {
     /// The helper's part. The host's files are out of reach afterwards.
     fn enter_container(&self) -> Result<(), String> {
         let linux = self.spec.linux().as_ref().ok_or("config.json does not have namespaces")?;
-        let group = linux.cgroups_path().as_deref().ok_or("config.json does not have a cgroup")?;
-        cgroup::join_process(&group.to_string_lossy(), Pid::from_raw(self.container_pid))
-            .map_err(failed("enter the container's cgroup"))?;
+        if let Some(group) = linux.cgroups_path() {
+            cgroup::join_process(&group.to_string_lossy(), Pid::from_raw(self.container_pid))
+                .map_err(failed("enter the container's cgroup"))?;
+        }
         if let Some(score) = self.oom_score_adj {
             base::oom::set_score("self", score);
         }

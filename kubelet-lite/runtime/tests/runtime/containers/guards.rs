@@ -6,7 +6,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
 use nix::libc;
-use runtime_contract::{ContainerConfig, ExecOutput, Mount, Runtime, Sandbox};
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use runtime_contract::{ContainerConfig, ExecOutput, Mount, Propagation, Runtime, Sandbox};
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use rustix::thread::CapabilitySet;
 use serde_json::json;
@@ -196,6 +197,33 @@ async fn nested_volumes_keep_their_own_access() {
         assert_eq!(output.exit_code == 0, writes, "{path}");
     }
     assert!(inner.join("x").exists());
+    node.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_nested_volume_keeps_its_own_propagation() {
+    let node = Node::start().await;
+    let [outer, inner] = ["outer", "inner"].map(|name| node.path().join(name));
+    let later = inner.join("later");
+    let mount_tmpfs = |path: &Path| {
+        fs::create_dir(path).unwrap();
+        mount(Some("test"), path, Some("tmpfs"), MsFlags::empty(), None::<&str>).unwrap();
+    };
+    fs::create_dir_all(outer.join("inner")).unwrap();
+    mount_tmpfs(&inner);
+    mount(None::<&str>, &inner, None::<&str>, MsFlags::MS_SHARED, None::<&str>).unwrap();
+    let sandbox = node.sandbox("propagation").await;
+    let mut config = node.container_config("main", &["sleep", "600"]);
+    config.mounts = vec![
+        Mount::bind(&outer, "/outer"),
+        Mount { propagation: Propagation::HostToContainer, ..Mount::bind(&inner, "/outer/inner") },
+    ];
+    let id = node.run(&sandbox, config).await;
+    mount_tmpfs(&later);
+    fs::write(later.join("file"), "marker").unwrap();
+    let seen = shell(&node, &id, "cat /outer/inner/later/file").await.stdout;
+    umount2(&inner, MntFlags::MNT_DETACH).unwrap();
+    assert_eq!(seen, b"marker");
     node.finish().await;
 }
 
