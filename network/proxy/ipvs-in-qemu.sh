@@ -8,7 +8,7 @@
 # Needs qemu-system-x86_64, busybox-static, ip, nft and ipvsadm, but no root. Exits with 0 if the test passes.
 set -eu
 
-program=$(ls -t "$(dirname "$0")"/../../target/debug/deps/proxy-* | grep 'proxy-[0-9a-f]*$' | head -n 1)
+program=$(ls -t "$(dirname "$0")"/../../target/debug/build/proxy/*/out/proxy-* | grep 'proxy-[0-9a-f]*$' | head -n 1)
 image=$(ls "${KERNEL:=/}"/boot/vmlinuz-* | tail -n 1)
 modules=lib/modules/${image##*/vmlinuz-}/kernel
 

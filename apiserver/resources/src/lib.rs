@@ -12,3 +12,6 @@ pub mod resource;
 pub mod status;
 
 pub use status::Status;
+
+// Only the build script needs it, which cargo cannot see.
+use k8s_openapi as _;

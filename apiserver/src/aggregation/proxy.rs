@@ -69,7 +69,8 @@ fn leads_away(headers: &HeaderMap) -> bool {
 pub(super) fn identity_headers(identity: &Identity) -> Result<HeaderMap, http::Error> {
     let mut headers = HeaderMap::new();
     let mut add = |name: &str, value: &str| -> Result<bool, http::Error> {
-        Ok(headers.try_append(HeaderName::try_from(name)?, HeaderValue::try_from(value)?)?)
+        Ok(headers
+            .try_append(HeaderName::try_from(name)?, HeaderValue::from_bytes(value.as_bytes())?)?)
     };
     add("x-remote-user", &identity.user)?;
     if !identity.uid.is_empty() {

@@ -72,7 +72,10 @@ pub async fn serve(state: &State, path: &ResourcePath, request: Request<Body>) -
 }
 
 fn header(name: &'static str, value: &str) -> Option<(http::HeaderName, http::HeaderValue)> {
-    Some((http::HeaderName::from_static(name), value.parse().ok()?))
+    Some((
+        http::HeaderName::from_static(name),
+        http::HeaderValue::from_bytes(value.as_bytes()).ok()?,
+    ))
 }
 
 /// The path up to `proxy`, and its last `segments` as the client has written them.

@@ -4,7 +4,7 @@
 #   cargo test -p container-runtime --no-run
 #   kubelet-lite/runtime/tests/cgroup-v2.sh [TEST-PROGRAM [ARGUMENT...]]
 #
-# The program defaults to target/debug/deps/runtime-* with the tests of containers. Needs qemu-system-x86_64, Debian's busybox-static
+# The program defaults to the newest runtime-* of target/debug with the tests of containers. Needs qemu-system-x86_64, Debian's busybox-static
 # and a kernel with its modules, but no root. The kernel need not be installed:
 #
 #   apt-get download linux-image-6.1.0-…-cloud-amd64 && dpkg -x linux-image-*.deb /tmp/kernel
@@ -20,7 +20,7 @@ set -eu
 target=$(cd "$(dirname "$0")/../../.." && pwd)/target/debug
 if [ $# -eq 0 ]; then
     # The newest build; older ones may lie beside it.
-    set -- "$(ls -t "$target"/deps/runtime-* | grep -v '\.' | head -n 1)"
+    set -- "$(ls -t "$target"/build/container-runtime/*/out/runtime-* | grep 'runtime-[0-9a-f]*$' | head -n 1)"
 fi
 program=$(realpath "$1")
 shift

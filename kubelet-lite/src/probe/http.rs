@@ -62,7 +62,7 @@ impl Request {
                 .name
                 .parse()
                 .map_err(|_| format!("invalid header name {:?}", header.name))?;
-            let value = HeaderValue::from_str(&header.value)
+            let value = HeaderValue::from_bytes(header.value.as_bytes())
                 .map_err(|_| format!("invalid value of header {name}"))?;
             headers.append(name, value);
         }

@@ -21,7 +21,8 @@ use crate::user::{NOBODY, as_nobody};
 /// The path of a program that the same cargo run has built, given relative to `target/<profile>`.
 pub fn built(program: &str) -> PathBuf {
     let test = std::env::current_exe().expect("a running test has a path");
-    let profile = test.parent().and_then(Path::parent).expect("target/<profile>/deps/<test>");
+    let profile =
+        test.ancestors().nth(5).expect("target/<profile>/build/<package>/<hash>/out/<test>");
     let path = profile.join(program);
     assert!(
         path.is_file(),

@@ -183,7 +183,7 @@ mod tests {
 
     fn read(headers: &[(&str, &str)]) -> Result<Option<Identity>, u16> {
         let headers = headers.iter().map(|(name, value)| {
-            (format!("{PREFIX}{name}").parse().unwrap(), value.parse().unwrap())
+            (format!("{PREFIX}{name}").parse().unwrap(), value.as_bytes().try_into().unwrap())
         });
         wanted(&headers.collect()).map(|wanted| wanted.map(complete)).map_err(|status| status.code)
     }

@@ -17,7 +17,7 @@ pub fn add(headers: &mut HeaderMap, warnings: &[String]) {
         if total > MAX_TOTAL_BYTES {
             return;
         }
-        if let Ok(value) = HeaderValue::from_str(&value) {
+        if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
             headers.append(HeaderName::from_static("warning"), value);
         }
     }
@@ -49,6 +49,13 @@ mod tests {
         let warnings: Vec<_> =
             headers.get_all("warning").iter().map(|v| v.to_str().unwrap()).collect();
         assert_eq!(warnings, ["299 - \"unknown field \\\"spec.x\\\"\"", "299 - \"ab\""]);
+    }
+
+    #[test]
+    fn a_warning_need_not_be_ascii() {
+        let mut headers = HeaderMap::new();
+        add(&mut headers, &["größe".to_owned()]);
+        assert_eq!(headers["warning"].as_bytes(), "299 - \"größe\"".as_bytes());
     }
 
     #[test]

@@ -76,7 +76,7 @@ fn request(Arguments { method, header, .. }: &Arguments, url: &Uri) -> anyhow::R
     for line in header {
         let wrong = || Usage(format!("--header {line:?}: write 'Name: value'"));
         let (name, value) = line.split_once(':').ok_or_else(wrong)?;
-        request = request.header(name, value.trim());
+        request = request.header(name, value.trim().as_bytes());
     }
     Ok(request.body(()).map_err(|error| Usage(format!("--header: {error}")))?)
 }

@@ -175,7 +175,7 @@ mod tests {
         };
         let mut request = http::Request::get("/").header("host", "h");
         for (name, value) in lines.split('|').filter_map(|line| line.split_once('=')) {
-            request = request.header(name.replace('*', "x-forwarded-"), value);
+            request = request.header(name.replace('*', "x-forwarded-"), value.as_bytes());
         }
         let mut request = request.body(()).unwrap();
         let mut asked = Asked::of(&request, "http").unwrap();

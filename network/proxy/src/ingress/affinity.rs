@@ -119,7 +119,7 @@ impl Affinity {
                 .map(|it| format!("SameSite={it}")),
         ];
         let parts: Vec<_> = parts.into_iter().flatten().collect();
-        HeaderValue::from_str(&parts.join("; ")).ok()
+        HeaderValue::from_bytes(parts.join("; ").as_bytes()).ok()
     }
 }
 

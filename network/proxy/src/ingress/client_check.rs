@@ -161,7 +161,8 @@ impl ClientCheck {
         let mut headers = HeaderMap::new();
         headers.insert("ssl-client-verify", HeaderValue::from_static(verdict));
         if let Some(leaf) = chain.first() {
-            let value = |text: String| HeaderValue::try_from(text).map_err(|_| NO_CERTIFICATE);
+            let value =
+                |text: String| HeaderValue::try_from(text.into_bytes()).map_err(|_| NO_CERTIFICATE);
             headers.insert("ssl-client-subject-dn", value(subject)?);
             headers.insert("ssl-client-issuer-dn", value(distinguished_name(leaf.issuer()))?);
             if self.passes_certificate {

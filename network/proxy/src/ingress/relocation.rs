@@ -43,7 +43,9 @@ impl Relocation {
             for value in entry.iter_mut() {
                 let text =
                     str::from_utf8(value.as_bytes()).ok().and_then(|it| replace(it, &from, &to));
-                if let Some(changed) = text.and_then(|it| HeaderValue::try_from(it).ok()) {
+                if let Some(changed) =
+                    text.and_then(|changed| HeaderValue::from_bytes(changed.as_bytes()).ok())
+                {
                     *value = changed;
                 }
             }

@@ -1,5 +1,9 @@
 //! Quoted strings in the syntax of Go's `strconv.Quote` and `strconv.Unquote`.
 
+use std::sync::LazyLock;
+
+use regex::Regex;
+
 /// Quotes bytes: printable UTF-8 is kept, everything else is escaped.
 pub fn quote(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len() + 2);
@@ -31,15 +35,14 @@ fn push_escaped(out: &mut String, character: char) {
     }
 }
 
-/// Letters, marks, numbers, punctuation, symbols and the ASCII space: the rule of both Go's
-/// `IsPrint` and Rust's debug escaping, which is asked here. A letter goes first because Rust also
-/// escapes a combining mark that begins a string.
+/// Go's `IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
 fn is_printable(character: char) -> bool {
+    static PRINTABLE: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"[\pL\pM\pN\pP\pS]").expect("the pattern is valid"));
     if character.is_ascii() {
         return (' '..='~').contains(&character);
     }
-    let text: String = ['a', character].iter().collect();
-    text.escape_debug().nth(1) == Some(character)
+    PRINTABLE.is_match(character.encode_utf8(&mut [0; 4]))
 }
 
 /// Parses the quoted string at the start of `text`; returns it and the rest. Back quotes enclose a raw

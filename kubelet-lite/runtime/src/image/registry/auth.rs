@@ -107,7 +107,7 @@ pub(super) fn bearer(answer: &[u8]) -> Result<HeaderValue, String> {
 }
 
 pub(in crate::image) fn sensitive(value: &str) -> Option<HeaderValue> {
-    let mut value = HeaderValue::from_str(value).ok()?;
+    let mut value = HeaderValue::from_bytes(value.as_bytes()).ok()?;
     value.set_sensitive(true);
     Some(value)
 }

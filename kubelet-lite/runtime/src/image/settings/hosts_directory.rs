@@ -186,7 +186,7 @@ fn headers(endpoint: &mut Endpoint, field: &str, value: &Value) -> Result<(), St
         let invalid = || format!("{field}.{name} is no valid header");
         let header = HeaderName::from_bytes(name.as_bytes()).map_err(|_| invalid())?;
         for value in strings(&format!("{field}.{name}"), values)? {
-            let mut value = HeaderValue::from_str(value).map_err(|_| invalid())?;
+            let mut value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| invalid())?;
             value.set_sensitive(true);
             endpoint.headers.try_append(header.clone(), value).map_err(|_| invalid())?;
         }
