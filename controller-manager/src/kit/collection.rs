@@ -4,8 +4,8 @@ use client::{ResourceType, list};
 use kube::Client;
 use kube::api::{DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Request};
 use kube::core::{ListMeta, request};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::dynamic::Item;
@@ -45,7 +45,11 @@ impl Collection {
 
     /// Reads an object, or with `name/subresource` a part of one.
     pub async fn read<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
-        self.send("read", name, self.requests.get(name, &GetParams::default())).await
+        let request = match name.split_once('/') {
+            Some((name, subresource)) => self.requests.get_subresource(subresource, name),
+            None => self.requests.get(name, &GetParams::default()),
+        };
+        self.send("read", name, request).await
     }
 
     /// `None` if the object does not exist. Fails if its resource is not served in this version.
@@ -125,13 +129,27 @@ impl Collection {
 
     /// Patches an object, or with `name/subresource` a part of one.
     pub async fn patch(&self, name: &str, patch: &Patch<Value>) -> Result<Item> {
-        self.send("patch", name, self.requests.patch(name, &PatchParams::default(), patch)).await
+        self.send("patch", name, self.patch_request(name, &PatchParams::default(), patch)).await
     }
 
     /// A forced server-side apply to an object, or with `name/subresource` to a part of one.
     pub async fn apply(&self, name: &str, manager: &str, object: &Value) -> Result<Item> {
         let params = PatchParams::apply(manager).force();
-        self.send("apply", name, self.requests.patch(name, &params, &Patch::Apply(object))).await
+        self.send("apply", name, self.patch_request(name, &params, &Patch::Apply(object))).await
+    }
+
+    fn patch_request(
+        &self,
+        name: &str,
+        params: &PatchParams,
+        patch: &Patch<impl Serialize>,
+    ) -> Built {
+        match name.split_once('/') {
+            Some((name, subresource)) => {
+                self.requests.patch_subresource(subresource, name, params, patch)
+            }
+            None => self.requests.patch(name, params, patch),
+        }
     }
 
     /// Sends a merge patch, which every kind supports, and asks only for metadata in return.
@@ -143,8 +161,13 @@ impl Collection {
 
     /// Writes a whole object, or with `name/subresource` a part of one.
     pub async fn replace(&self, name: &str, object: &Value) -> Result<Item> {
-        let request =
-            self.requests.replace(name, &PostParams::default(), object.to_string().into());
+        let (params, body) = (PostParams::default(), object.to_string().into());
+        let request = match name.split_once('/') {
+            Some((name, subresource)) => {
+                self.requests.replace_subresource(subresource, name, &params, body)
+            }
+            None => self.requests.replace(name, &params, body),
+        };
         self.send("update", name, request).await
     }
 
