@@ -149,7 +149,7 @@ async fn fetch(
 ) -> Result<Vec<Measurement>, Failure> {
     let read = |version: &'static str| async move {
         let metrics = Collection::new(client, format!("/apis/{version}"), "metrics");
-        tokio::time::timeout(TIMEOUT, metrics.read::<Answer>(path))
+        tokio::time::timeout(TIMEOUT, metrics.read_path::<Answer>(path))
             .await
             .map_err(|_| Failure::TimedOut(api))
     };

@@ -52,6 +52,13 @@ impl Collection {
         self.send("read", name, request).await
     }
 
+    /// Reads a path below the collection, which may have a query. The caller escapes its parts.
+    pub async fn read_path<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        let request =
+            http::Request::get(format!("{}/{path}", self.requests.url_path)).body(Vec::new());
+        self.send("read", path, request.map_err(request::Error::BuildRequest)).await
+    }
+
     /// `None` if the object does not exist. Fails if its resource is not served in this version.
     pub async fn metadata(&self, name: &str) -> Result<Option<Item>> {
         let request = self.requests.get_metadata(name, &GetParams::default());
