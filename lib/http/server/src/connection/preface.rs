@@ -2,7 +2,8 @@
 //! `:authority` of old etcdctl.
 //!
 //! The timeout ends with the HTTP/2 preface. After that HTTP/2 has pings; HTTP/1, recognised by the
-//! first byte, has its own header timeout.
+//! first byte, has its own header timeout. The preface is passed on whole, since hyper takes a part of it for a
+//! malformed request of HTTP/1.
 //!
 //! Without TLS, etcdctl up to 3.4 sends the whole URL as `:authority` (`http://host:port`) for some
 //! calls (`endpoint status`, `endpoint hashkv`, `snapshot save`, `defrag`). Go's server accepts
@@ -37,6 +38,8 @@ const PLAIN_REPAIR: &[u8] = b"httpB--";
 pub(crate) struct PrefaceStream<S> {
     socket: S,
     pending: Option<PendingPreface>,
+    /// The part of an incomplete preface that has not been passed on.
+    withheld: &'static [u8],
     repair: Option<Repair>,
 }
 
@@ -45,7 +48,7 @@ impl<S> PrefaceStream<S> {
     pub(crate) fn new(socket: S, timeout: Duration, repairs: bool) -> Self {
         let deadline = Box::pin(tokio::time::sleep(timeout));
         let pending = Some(PendingPreface { deadline, preface: 0 });
-        Self { socket, pending, repair: repairs.then(Repair::default) }
+        Self { socket, pending, withheld: &[], repair: repairs.then(Repair::default) }
     }
 }
 
@@ -66,9 +69,9 @@ impl PendingPreface {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for PrefaceStream<S> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
+impl<S: AsyncRead + Unpin> PrefaceStream<S> {
+    fn poll_socket(
+        &mut self,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
@@ -88,6 +91,36 @@ impl<S: AsyncRead + Unpin> AsyncRead for PrefaceStream<S> {
         }
         ready!(pending.deadline.as_mut().poll(context));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for PrefaceStream<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        while self.pending.is_some() && buffer.remaining() >= PREFACE.len() {
+            buffer.put_slice(self.withheld);
+            let read = self.poll_socket(context, buffer);
+            if self.pending.is_none() {
+                self.withheld = &[];
+                return read;
+            }
+            let seen = self.pending.as_ref().map_or(0, |pending| pending.preface);
+            self.withheld = &PREFACE[seen - (buffer.filled().len() - before)..seen];
+            buffer.set_filled(before);
+            ready!(read)?;
+        }
+        if self.withheld.is_empty() {
+            return self.poll_socket(context, buffer);
+        }
+        // The buffer could not take the whole preface anyway.
+        let (given, rest) = self.withheld.split_at(self.withheld.len().min(buffer.remaining()));
+        buffer.put_slice(given);
+        self.withheld = rest;
+        Poll::Ready(Ok(()))
     }
 }
 

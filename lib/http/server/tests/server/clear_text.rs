@@ -1,7 +1,7 @@
 //! Timeouts, the limit on connections, and the orderly stop.
 
 use http_server::Execution;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
@@ -36,6 +36,23 @@ async fn silent_and_slow_clients_are_hung_up_on() {
         }
         served.stop().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_preface_that_comes_byte_by_byte_is_answered_with_settings() {
+    const SETTINGS: u8 = 4;
+    let served = Served::start(Security::Plain, Limits::DEFAULT).await;
+    let mut client = connect(&served).await;
+    client.set_nodelay(true).expect("set");
+    for byte in b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" {
+        client.write_all(&[*byte]).await.expect("sent");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let mut head = [0; 9];
+    client.read_exact(&mut head).await.expect("a frame");
+    assert_eq!(head[3], SETTINGS);
+    drop(client);
+    served.stop().await;
 }
 
 #[tokio::test]
