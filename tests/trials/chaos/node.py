@@ -78,7 +78,7 @@ class FaultyNode(Node):
 
     def _remove_cgroups(self) -> list[Path]:
         for top in self._cgroups():
-            for group in sorted(top.glob("**"), reverse=True):
+            for group in sorted(top.glob("**/"), reverse=True):
                 group.rmdir()
         return self._cgroups()
 

@@ -3,14 +3,13 @@
 import contextlib
 import itertools
 import os
-import select
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
-from lab import TIMEOUT, Failure, Host, until
+from lab import Failure, Host, until
 from lab.commands import Word
 
 from .api import Api, Credentials
@@ -60,10 +59,8 @@ class Directory:
         """Signals the process that holds the directory, and waits for its end."""
         pid = int((self.path / "lock").read_text().split()[0])
         self.machine.note(f"signal {how} for the process of {self.path}")
-        with os.fdopen(os.pidfd_open(pid)) as process:
-            os.kill(pid, how)
-            if not select.select([process], [], [], TIMEOUT)[0]:
-                raise Failure(f"the process of {self.path} still runs {TIMEOUT} s after signal {how}")
+        os.kill(pid, how)
+        until(f"the end of the process of {self.path} after signal {how}", lambda: _has_ended(pid))
 
     def abandon(self) -> None:
         """Pods and their cgroups would outlive the lab."""
@@ -159,3 +156,12 @@ class Cluster(ABC):
         left = [str(path.relative_to(self.first.path)) for path in self.first.path.rglob("*") if not path.is_dir()]
         if left != [NOTES]:
             raise Failure(f"rm has to leave only {NOTES} of the {self.role}, but has left {left}")
+
+
+def _has_ended(pid: int) -> bool:
+    """True also for a zombie whose other threads are gone. Some builds of Python lack `os.pidfd_open`."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+    return "\nState:\tZ" in status and "\nThreads:\t1\n" in status
