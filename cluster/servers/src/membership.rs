@@ -207,6 +207,14 @@ fn check(own: &Applicant, applicant: &Applicant) -> Result<(), String> {
             "the cluster is Kubernetes {version}, and this server would be {other}; start it with --kubernetes-version {version}"
         ));
     }
+    // Only a new server is asked for it, since the servers of a cluster are hardened in turn.
+    let is_new = applicant.version.is_some();
+    if is_new && own.is_hardened == Some(true) && applicant.is_hardened == Some(false) {
+        return Err(format!(
+            "server {} has --hardened, and this server would admit what it refuses; start it with --hardened",
+            own.name
+        ));
+    }
     for (flag, value) in &own.flags {
         if let Some(other) = applicant.flags.get(flag).filter(|other| *other != value) {
             let is_of_k3s = value == "given"
@@ -305,12 +313,37 @@ mod tests {
                 replaces: replaces.map(String::from),
                 version: None,
                 flags: Default::default(),
+                is_hardened: None,
             };
             let text = match superseded(&known, &applicant) {
                 Ok(found) => format!("{:?}", found.iter().map(|one| &one.name).collect::<Vec<_>>()),
                 Err(error) => error.to_string(),
             };
             assert!(text.contains(outcome), "{name} at {host}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_hardened_server_admits_no_new_one_that_is_not() {
+        let server = |is_new: bool, is_hardened| Applicant {
+            name: "s".into(),
+            address: SocketAddr::from(([10, 0, 0, 9], 6443)),
+            peer_url: None,
+            replaces: None,
+            version: is_new.then(|| base::version::Minor::current().to_string()),
+            flags: Default::default(),
+            is_hardened,
+        };
+        for (own, is_new, applicant, is_admitted) in [
+            (true, true, Some(false), false),
+            (true, true, Some(true), true),
+            (true, true, None, true),
+            (true, false, Some(false), true),
+            (false, true, Some(true), true),
+            (false, true, Some(false), true),
+        ] {
+            let verdict = check(&server(false, Some(own)), &server(is_new, applicant));
+            assert_eq!(verdict.is_ok(), is_admitted, "{own} {is_new} {applicant:?}: {verdict:?}");
         }
     }
 
@@ -336,6 +369,7 @@ mod tests {
                 replaces: None,
                 version: None,
                 flags: Default::default(),
+                is_hardened: None,
             };
             let found = superseded(&known, &applicant)?;
             let names: String = found.iter().map(|one| one.name.as_str()).collect();

@@ -49,6 +49,8 @@ pub struct Applicant {
     pub version: Option<String>,
     /// Values of the flags that must be equal on all servers.
     pub flags: BTreeMap<String, String>,
+    /// True with `--hardened`. `None` from a server of 0.2.0, which does not tell.
+    pub is_hardened: Option<bool>,
 }
 
 #[derive(Default, Deserialize, Serialize)]

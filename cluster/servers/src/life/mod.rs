@@ -174,6 +174,7 @@ impl<'a> Server<'a> {
             flags: flags
                 .map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into())))
                 .collect(),
+            is_hardened: Some(self.options.preset.hardened),
         }
     }
 
