@@ -56,9 +56,11 @@ pub async fn serve(state: &State, path: &ResourcePath, request: Request<Body>) -
     };
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
     if rest.is_empty() && reads && !request.headers().contains_key(UPGRADE) {
-        // Relative links of the page need the slash.
+        // Relative links of the page need the slash. A header takes the UTF-8 of a query only as bytes.
         let location = format!("/{}/{query}", prefix.trim_start_matches('/'));
-        return Ok((StatusCode::MOVED_PERMANENTLY, [(LOCATION, location)]).into_response());
+        return Ok(
+            (StatusCode::MOVED_PERMANENTLY, [(LOCATION, location.into_bytes())]).into_response()
+        );
     }
     let rest = if rest.is_empty() { "/" } else { rest };
     let request = redirected(request, &format!("{rest}{query}"));
