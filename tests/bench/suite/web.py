@@ -5,7 +5,7 @@ from pathlib import Path
 
 from lab import Host, Namespace, run, until
 from lab.commands import Process
-from lab.images import save, tar
+from lab.images import libraries, save, tar
 
 from . import usage
 from .clusters import DEFAULT, Cluster
@@ -53,8 +53,7 @@ def serve_on_host(host: Host, size: int) -> str:
 def serve_in_pod(setup: Setup, cluster: Cluster, size: int) -> None:
     """The same from the pod `web`, behind the Service `web` and its node port. The pod has `tar` for `kubectl cp`."""
     nginx, busybox = setup.need("nginx", "busybox")
-    files: dict[str, bytes | Path] = {path[1:]: Path(path) for path in re.findall(r"/\S+", run("ldd", nginx))}
-    files |= {"bin/nginx": nginx, "bin/busybox": busybox}
+    files: dict[str, bytes | Path] = {**libraries(nginx), "bin/nginx": nginx, "bin/busybox": busybox}
     files |= {"etc/passwd": b"root:x:0:0::/:\n", "etc/group": b"root:x:0:\n"}
     files[CONFIGURATION[1:]] = _configuration(Path("/tmp"), _site(Path("/tmp"))).encode()
     links = {f"bin/{name}": "busybox" for name in ["sh", "tar", "test", "true", "truncate"]}

@@ -4,11 +4,14 @@ import hashlib
 import io
 import json
 import os
+import re
 import shutil
 import sys
 import tarfile
 from collections.abc import Container, Iterable, Mapping, Sequence
 from pathlib import Path
+
+from .commands import run
 
 # The layers of an image, as tar archives, and the field `config` of its configuration.
 Image = tuple[Sequence[bytes], Mapping[str, object]]
@@ -16,6 +19,13 @@ Image = tuple[Sequence[bytes], Mapping[str, object]]
 
 def installed(program: str, package: str) -> Path:
     return Path(shutil.which(program) or sys.exit(f"{program} is missing: install the package {package}"))
+
+
+def libraries(*programs: Path) -> dict[str, Path]:
+    """The shared libraries of these programs, by their places in an image."""
+    found = re.findall(r"(/\S+) \(0x", run("ldd", *programs, check=False))
+    # Only its cache leads the loader to a library outside the usual directories, such as a newer compiler's.
+    return {path[1:]: Path(path) for path in [*found, "/etc/ld.so.cache"]}
 
 
 def tar(

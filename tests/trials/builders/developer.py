@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,7 +9,7 @@ from pathlib import Path
 from walk.machine import Machine
 
 from lab import Lab, run, until
-from lab.images import Image, installed, save, tar
+from lab.images import Image, installed, libraries, save, tar
 
 BUILDER_IMAGE = "docker.io/moby/buildkit:v0.32.2"
 
@@ -44,11 +43,9 @@ def busybox() -> bytes:
 def builder_image(peers: Path) -> Image:
     """Stands in for the pinned image, with the same version of BuildKit."""
     runc = installed("runc", "runc")
-    libraries = {path[1:]: Path(path) for path in re.findall(r"(/\S+) \(0x", run("ldd", runc, check=False))}
     programs = {f"usr/bin/{path.name}": path for path in (peers / "buildkitd", peers / "buildctl", runc)}
-    directories = sorted({str(Path(path).parent) for path in libraries})
-    config = {"Entrypoint": ["buildkitd"], "Env": ["PATH=/usr/bin:/bin", f"LD_LIBRARY_PATH=/{':/'.join(directories)}"]}
-    return [busybox(), tar({**programs, **libraries})], config
+    config = {"Entrypoint": ["buildkitd"], "Env": ["PATH=/usr/bin:/bin"]}
+    return [busybox(), tar({**programs, **libraries(runc)})], config
 
 
 class Developer(Machine):

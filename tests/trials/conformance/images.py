@@ -1,11 +1,10 @@
 """Stand-ins for the images of the official suite, made of this machine's programs."""
 
 import json
-import re
 from pathlib import Path
 
 from lab import run
-from lab.images import installed, save, tar
+from lab.images import installed, libraries, save, tar
 
 # Programs of which busybox's own version will not do, with their Debian packages.
 TOOLS = {"bash": "bash", "curl": "curl", "dig": "dnsutils", "getent": "libc-bin", "nc.openbsd": "netcat-openbsd"}
@@ -28,7 +27,7 @@ def programs(packages: dict[str, str], directory: str = "usr/local/bin") -> dict
     files = {}
     for program, package in packages.items():
         files[f"{directory}/{program}"] = path = installed(program, package)
-        files.update({library[1:]: Path(library) for library in re.findall(r"/\S+", run("ldd", path))})
+        files.update(libraries(path))
     return files
 
 

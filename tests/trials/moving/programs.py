@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lab import run
-from lab.images import Image, installed, save, tar
+from lab.images import Image, installed, libraries, save, tar
 
 PAUSE, POSTGRES = "localhost/pause:1", "localhost/postgres:1"
 
@@ -42,9 +42,9 @@ def postgres(tools: bytes) -> Image:
     folders = [Path(run("pg_config", flag).strip()) for flag in ["--bindir", "--pkglibdir", "--sharedir"]]
     programs = [folders[0] / name for name in ["initdb", "postgres", "psql"]]
     modules = [folders[1] / name for name in ["plpgsql.so", "dict_snowball.so"]]
-    libraries = {Path(path) for path in re.findall(r"(/\S+) \(0x", run("ldd", *programs))}
     shared = [path for path in folders[2].rglob("*") if path.is_file() and "man" not in path.parts]
-    files: dict[str, bytes | Path] = {str(path)[1:]: path for path in [*programs, *modules, *libraries, *shared]}
+    files: dict[str, bytes | Path] = {str(path)[1:]: path for path in [*programs, *modules, *shared]}
+    files |= libraries(*programs)
     files["etc/passwd"] = b"postgres:x:999:999::/tmp:/bin/sh\n"
     layer = tar(files, directories=["var/run/postgresql", "usr/share/zoneinfo"])
     return [tools, layer], {"Env": [f"PATH={folders[0]}:/bin"], "User": "999"}
