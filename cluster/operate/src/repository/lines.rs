@@ -76,7 +76,10 @@ impl Lines {
             writer.has_peers && !writers.is_empty() && writers.iter().all(is_peer)
         };
         let numbers = self.numbers();
-        numbers.iter().copied().find(is_own).or_else(|| numbers.iter().copied().find(is_of_peers))
+        let of_peers: Vec<u32> = numbers.iter().copied().filter(is_of_peers).collect();
+        // A copied directory keeps the store's identity, so among several such lines the wrong one could be pruned.
+        let only = of_peers.first().copied().filter(|_| of_peers.len() == 1);
+        numbers.iter().copied().find(is_own).or(only)
     }
 
     /// The line whose latest backup sets the schedule of `writer`.
@@ -211,6 +214,7 @@ mod tests {
             ("prod:20 heir:21 rival:21", "123", None),
             ("prod:10 peer:20 copied:11 peer:30", "1121", Some("peer:30")),
             ("prod:10 copied:11", "12", Some("copied:11")),
+            ("prod:10 copied:11 peer:20 peer:30", "1233", Some("peer:30")),
             ("prod:10 moved:20 in-place:11", "112", None),
             ("prod:10 in-place:11 peer:20?", "112", Some("in-place:11")),
             ("earlier:20 drill:11 prod:30", "121", Some("prod:30")),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use base::order::Order;
+use local::control_planes::ControlPlanes;
 use local::data_dir::volumes::Origin;
 use local::data_dir::{self, Entry};
 use local::{files, node_name};
@@ -31,6 +32,7 @@ pub struct Writer {
     /// The store's cluster ID, or a digest of an external etcd's endpoints.
     pub store: Option<String>,
     pub member: String,
+    /// True if other data directories write backups of the same store.
     pub has_peers: bool,
     /// The inode of the store's directory, which a rename keeps.
     pub inode: Option<u64>,
@@ -78,7 +80,8 @@ impl Writer {
             let identity: MemberFile = files::read_json(&store.join("member.json"))?;
             writer.store = Some(identity.cluster_id);
             writer.member = identity.member_id;
-            writer.has_peers = servers::State::read(path).is_ok_and(|it| !it.others.is_empty());
+            // Isolated control planes are copied together. Once a member is rebuilt, a copy would pass for its peer.
+            writer.has_peers = matches!(ControlPlanes::read(path), Ok(ControlPlanes::Servers(_)));
             writer.inode = Some(store.metadata()?.ino());
         }
         Ok(writer)
@@ -149,6 +152,9 @@ pub fn follows(later: i64, earlier: i64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use local::isolated::Isolated;
+    use local::nodes::{Member, Roster};
+
     use super::*;
 
     #[test]
@@ -161,6 +167,23 @@ mod tests {
         assert!(writer()?.is_copy);
         fs::write(Entry::RestoredFrom.at(path), "")?;
         assert!(writer().is_err());
+        Ok(())
+    }
+
+    #[test]
+    fn only_servers_with_directories_of_their_own_are_peers() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let path = directory.path();
+        let store = data_dir::store_path(path);
+        fs::create_dir(&store)?;
+        fs::write(store.join("member.json"), r#"{"cluster_id": "1", "member_id": "2"}"#)?;
+        fs::write(Entry::Server.at(path), r#"{"others": ["https://192.0.2.2:6443"]}"#)?;
+        assert!(Writer::from_directory(path, &Record::default())?.has_peers);
+
+        let nodes = (1..=3).map(|number| (number, Member::default())).collect();
+        let isolated = Some(Isolated { prefix: "coracle".into(), control_planes: 3, nodes });
+        Roster { isolated, ..Roster::default() }.write(path)?;
+        assert!(!Writer::from_directory(path, &Record::default())?.has_peers);
         Ok(())
     }
 
