@@ -136,6 +136,15 @@ fn an_agent_joins_a_hardened_server_whose_own_routes_are_audited() {
         assert_eq!(code(&format!("{url}/coracle/v1/certificate"), &["-d", &body]), answer);
     }
 
+    let invitation = lines.find(|line| line.contains("coracle server --server")).expect("a line");
+    assert!(invitation.ends_with(" --hardened"), "{invitation}");
+    let mut open = coracle();
+    open.current_dir(&directory).args(["server", "--server", &url]);
+    open.args(["--token-file=s/server-token", "--runtime=none", "--data-dir=o", "--node-name=o"]);
+    open.args(["--secure-port=0", "--client-port=0", "--peer-port=0"]);
+    let refusal = run(&mut open, "").err();
+    assert!(refusal.contains("start it with --hardened"), "{refusal}");
+
     let _agent = start(&format!(
         "agent --runtime=hollow --data-dir=a --node-name=a --server={url} \
          --token-file=s/agent-token --pod-max-pids=99"

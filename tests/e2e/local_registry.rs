@@ -106,7 +106,7 @@ fn a_push_replaces_the_nodes_build_under_each_of_the_registrys_names() {
     }
     cluster.kubectl(&["delete", "pods", "--all"]).ok();
     let dry = registry(&cluster, &["prune", "--older-than=0", "--dry-run"]);
-    assert!(dry.contains("would remove app@"), "{dry}");
+    assert!(dry.lines().any(|line| line.starts_with("would remove app@")), "{dry}");
     assert_eq!(registry(&cluster, &["ls"]).matches("sha256:").count(), 2);
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use tests::{Answer, Cluster, Process, Up, eventually, get, run};
+use tests::{Answer, Cluster, Process, Proxy, Up, eventually, get, run};
 
 /// kubectl over WebSocket, or over SPDY as before 1.30.
 fn kubectl(cluster: &Cluster, websockets: &str, args: &[&str]) -> Command {
@@ -34,6 +34,8 @@ fn streams_reach_pods_that_outlived_a_crash() {
     eventually("the pod is adopted", || sh(&cluster, "web", "true").succeeded());
     eventually("the Service answers", || proxied("services/web:8080/proxy/").succeeded());
     assert!(proxied("pods/web/proxy/a/b").ok().starts_with("hello from web"));
+    let without_slash = "/api/v1/namespaces/default/pods/web/proxy?q=größe";
+    assert_eq!(Proxy::start(&cluster).send("GET", without_slash, "text/plain", b"").code, 301);
 
     for websockets in ["true", "false"] {
         let ask = |args: &[&str], input| run(&mut kubectl(&cluster, websockets, args), input);

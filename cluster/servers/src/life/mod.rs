@@ -322,6 +322,7 @@ impl Role for Server<'_> {
         }
         let address = SocketAddr::new(self.flags.vip.unwrap_or(cluster.node_address), cluster.port);
         let vip = self.flags.vip.map(|vip| format!(" --vip {vip}")).unwrap_or_default();
+        let hardened = if self.options.preset.hardened { " --hardened" } else { "" };
         let stop = if run_process::host::signals::is_in_background() {
             ""
         } else {
@@ -329,8 +330,8 @@ impl Role for Server<'_> {
         };
         Some(format!(
             "\nOther hosts join with a copy of a token file in {}:\n  \
-             coracle server --server https://{address} --token-file {SERVER_FILE}{vip}\n  \
-             coracle agent --server https://{address} --token-file {AGENT_FILE}\n\
+             coracle server --server https://{address} --token-file {SERVER_FILE}{vip}{hardened}\n  \
+             coracle agent --server https://{address} --token-file {AGENT_FILE}{hardened}\n\
              {stop}",
             self.data_dir.path().display()
         ))
