@@ -65,9 +65,7 @@ fn names_follow_services_and_the_config_map() {
 fn with_k3ss_settings_names_follow_the_nodes() {
     let shell = Shell::new().with_data_dir("data");
     let kubectl = "kubectl --kubeconfig data/admin.kubeconfig";
-    shell
-        .ok("coracle server --k3s-defaults --disable traefik,servicelb --node-name one >log 2>&1 &
-        until grep -qs '^ready' log; do kill -0 $!; sleep 0.1; done");
+    shell.start("coracle server --k3s-defaults --disable traefik,servicelb --node-name one");
     let addresses = json!([{"type": "InternalIP", "address": "192.0.2.77"}]);
     let node = json!({
         "apiVersion": "v1", "kind": "Node", "metadata": {"name": "far"}, "status": {"addresses": addresses},

@@ -17,9 +17,7 @@ fn a_cloud_controller_takes_the_node_over_for_good() {
         |line: &str| shell.ok(&format!("kubectl --kubeconfig data/admin.kubeconfig {line}"));
     let node = |path: &str| kubectl(&format!("get node one -o 'jsonpath={{{path}}}'"));
     let start = |pods: &str| {
-        shell.ok(&format!(
-            ": >log; coracle server {FLAGS} --max-pods {pods} >log 2>&1 & until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done"
-        ));
+        shell.start(&format!("coracle server {FLAGS} --max-pods {pods}"));
         eventually("the kubelet has written its status", || node(".status.capacity.pods") == pods);
     };
     for name in ["wanted", "unwanted"] {
@@ -49,8 +47,6 @@ fn a_cloud_controller_takes_the_node_over_for_good() {
     shell.ok("coracle down");
 }
 
-const AWAIT_READY: &str = ">log 2>&1 & until grep -qs '^ready' log; do kill -0 $!; sleep 0.1; done";
-
 #[test]
 fn the_name_k3s_brings_its_commands_and_hides_nothing() {
     let shell = Shell::new();
@@ -58,7 +54,8 @@ fn the_name_k3s_brings_its_commands_and_hides_nothing() {
     shell.ok("mkdir -p .kube; echo \"# Coracle's server fills this file.\" >.kube/config");
     let k3s = "HOME=$PWD K3S_CONFIG_FILE=config.yaml ./k3s";
     let server = "server -d own -o k3s.yaml --runtime hollow --node-ip 127.0.0.1";
-    assert_eq!(shell.ok(&format!("{k3s} {server} {AWAIT_READY}; cat /proc/$!/comm")), "coracle");
+    let pid = shell.start(&format!("{k3s} {server}"));
+    assert_eq!(shell.ok(&format!("cat /proc/{pid}/comm")), "coracle");
     shell.ok("cmp k3s.yaml .kube/config");
     let names = "{.clusters[*].name} {.users[*].name} {.contexts[*].name} {.current-context}";
     assert_eq!(
@@ -93,7 +90,7 @@ fn the_name_k3s_brings_its_commands_and_hides_nothing() {
     manager.set_nonblocking(true).expect("a socket");
     let service = format!("NOTIFY_SOCKET={}", socket.display());
     shell.refuses(&format!("{service} {reset}"), "once by hand");
-    shell.ok(&format!(": >log; {service} {k3s} {server} {AWAIT_READY}"));
+    shell.start(&format!("{service} {k3s} {server}"));
     eventually("the service manager is notified", || manager.recv(&mut [0; 16]).is_ok());
     shell.ok(&format!(
         "mkdir links; ln -s ../k3s links/kubectl; PATH=$PWD/links:$PATH {kubectl} get nodes"
@@ -136,7 +133,7 @@ fn requested_tokens_have_a_longest_lifetime_and_those_in_secrets_have_none() {
     let server = "coracle server --runtime hollow --node-ip 127.0.0.1 \
         --kube-apiserver-arg service-account-max-token-expiration";
     shell.refuses(&format!("{server}=59m"), "between 1h");
-    shell.ok(&format!("{server}=2h {AWAIT_READY}"));
+    shell.start(&format!("{server}=2h"));
     kubectl("create serviceaccount app");
     let secret = "---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token, \
         metadata: {name: app, annotations: {kubernetes.io/service-account.name: app}}}";
@@ -164,7 +161,8 @@ fn an_agent_joins_by_a_short_token_and_keeps_its_id() {
     let shell = Shell::new().with_data_dir("data");
     let server = "coracle server --runtime none --node-ip 127.0.0.1 --k3s-defaults --k3s-dir k3s --token 12345";
     shell.refuses(&format!("{server} --hardened --data-dir other"), "16 to 256");
-    shell.ok(&format!("{server} {AWAIT_READY}; grep 'token is short' log"));
+    shell.start(server);
+    shell.ok("grep 'token is short' log");
     shell.refuses("coracle witness --data-dir w --token-file data/witness-token", "token rotate");
     let agent = "coracle agent -s https://127.0.0.1:6443 -t 12345 --runtime hollow --node-name pi --with-node-id";
     let run_in = |directory: &str| {
@@ -194,7 +192,8 @@ fn a_server_without_a_node_takes_prepared_authorities_and_offers_local_volumes()
     let tls = "k3s/server/tls";
     shell.ok(AUTHORITIES);
     shell.refuses(&format!("mv {tls}/server-ca.key .; {server}"), "one is missing");
-    shell.ok(&format!("mv server-ca.key {tls}; {server} {AWAIT_READY}"));
+    shell.ok(&format!("mv server-ca.key {tls}"));
+    shell.start(server);
     shell.ok(&format!("cmp {tls}/service.key data/pki/sa.key"));
     let classes = format!(
         "kubectl --kubeconfig /dev/null -s https://127.0.0.1:6443 --certificate-authority {tls}/root.crt \

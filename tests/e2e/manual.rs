@@ -23,7 +23,7 @@ const FUNCTIONS: &str = r#"
 set -euo pipefail
 stop() { if [ -n "${server:-}" ]; then kill -TERM "$server"; wait "$server" || true; fi; server=; }
 serve() {
-    ready=$1; shift; stop
+    ready=$1; shift; stop; rm -f server.log
     "$@" >server.log 2>&1 & server=$!
     until grep -qs "$ready" server.log; do
         kill -0 "$server" || { cat server.log; exit 1; }

@@ -23,7 +23,7 @@ const CHECKS: &str = "---\n{apiVersion: apiextensions.k8s.io/v1, kind: CustomRes
     versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
 
 fn start(shell: &Shell, flags: &str) {
-    shell.ok(&format!("coracle server {flags} >log 2>&1 & until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done"));
+    shell.start(&format!("coracle server {flags}"));
 }
 
 fn has(shell: &Shell, object: &str) -> bool {
@@ -119,7 +119,7 @@ fn volumes_on_a_disk_outlast_a_restore_and_an_import() {
     let said = shell.ok("coracle restore file --data-dir copy 2>&1");
     assert!(said.contains("disk is left out of the settings"), "{said}");
     assert_eq!(shell.ok("ls copy/volumes/pvc-*"), "saved");
-    let said = shell.ok("coracle down; rm -r data log; coracle restore file");
+    let said = shell.ok("coracle down; rm -r data; coracle restore file");
     let (_, restored) = said.split_once("start it with: coracle server").expect("a command");
     start(&shell, restored.lines().next().expect("its flags"));
     exec("old -- cat /d/newer");
@@ -311,7 +311,6 @@ fn a_new_server_joins_only_with_the_version_of_its_cluster() {
     let second = "--server https://127.0.0.1:6443 --token-file data/server-token --data-dir two --node-name two \
         --runtime none --secure-port 7443 --client-port 7379 --peer-port 7380";
     shell.refuses(&format!("coracle server {second}"), "--kubernetes-version 1.34");
-    shell.ok("mv log first.log");
     start(&shell, &format!("{second} --kubernetes-version 1.34"));
     shell.ok("coracle down --data-dir two; coracle down");
 }

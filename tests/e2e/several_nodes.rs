@@ -388,8 +388,7 @@ fn a_paced_step_waits_for_a_node_unless_it_is_forced() {
 #[test]
 fn a_stopped_server_refuses_the_steps_that_lock_agents_out() {
     let shell = tests::Shell::new();
-    shell.ok("coracle server --data-dir data --runtime none --advertise-address 127.0.0.1 >log 2>&1 </dev/null &
-        until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done");
+    shell.start("coracle server --data-dir data --runtime none --advertise-address 127.0.0.1");
     shell.ok("coracle down --data-dir data");
     let authority = || shell.ok("sha256sum data/pki/ca.*");
     for flag in ["--pace=1h", "--step=switch", "--step=retire"] {

@@ -14,9 +14,8 @@ const TRAEFIK: &str = "---
   metadata: {name: traefik, labels: {coracle.io/replaces-ingress: a}}}";
 
 fn start(shell: &Shell, flags: &str) {
-    shell.ok(&format!(
-        "coracle server --k3s-defaults --k3s-dir k3s --runtime containers --node-name one {flags} >log 2>&1 &
-        until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done"
+    shell.start(&format!(
+        "coracle server --k3s-defaults --k3s-dir k3s --runtime containers --node-name one {flags}"
     ));
 }
 

@@ -55,6 +55,17 @@ impl Shell {
         self.run(line).ok().trim().to_owned()
     }
 
+    /// Starts a cluster or a server in the background, with its output in `log`. Returns its process ID once it is ready.
+    #[track_caller]
+    pub fn start(&self, command: &str) -> String {
+        // The background process would empty a former `log` only after `grep` may have found its last start in it.
+        self.ok(&format!(
+            "rm -f log; {command} >log 2>&1 </dev/null &
+            until grep -qs '^ready' log; do kill -0 $! || {{ cat log >&2; exit 1; }}; sleep 0.1; done
+            echo $!"
+        ))
+    }
+
     #[track_caller]
     pub fn refuses(&self, line: &str, reason: &str) {
         let message = self.run(line).err();
