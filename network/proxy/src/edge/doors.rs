@@ -16,7 +16,7 @@ use network::handover::Handover;
 use network::shortcut::{self, Offers};
 use nix::sys::socket::{setsockopt, sockopt};
 use proxy_http::heads::MAX_HEAD_BYTES;
-use proxy_http::memory::{CONNECTION_WINDOW, MAX_STREAMS, paced};
+use proxy_http::memory::{CONNECTION_WINDOW, Entrance, MAX_STREAMS, paced};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -99,8 +99,8 @@ impl Doors {
         setsockopt(&*socket, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
         let listener = TcpListener::from_std(socket.try_clone()?.into())?;
         let (port, retired) = (listener.local_addr()?.port(), self.handover.retired.child_token());
-        let ledger = self.forwarder.transport.ledger.clone();
-        let listener = Listener::Accounted(listener, retired.clone(), ledger);
+        let entrance = Entrance::new(self.forwarder.transport.ledger.clone());
+        let listener = Listener::Accounted(listener, retired.clone(), entrance);
         let serving = serve(self.forwarder.clone(), door.clone(), listener, self.stop.clone());
         base::task::spawn(self.serving.track_future(serving));
         if matches!(door, Door::Node(_))
@@ -137,8 +137,8 @@ impl Doors {
                     tokio::time::sleep(OFFERS_PAUSE).await;
                     continue;
                 };
-                let ledger = forwarder.transport.ledger.clone();
-                let listener = Listener::Passed(Box::new(offers), retired.clone(), ledger);
+                let entrance = Entrance::new(forwarder.transport.ledger.clone());
+                let listener = Listener::Passed(Box::new(offers), retired.clone(), entrance);
                 let server = serve(forwarder.clone(), door.clone(), listener, cut.clone());
                 base::task::spawn(serving.track_future(server));
                 retired.run_until_cancelled(cut.cancelled()).await;

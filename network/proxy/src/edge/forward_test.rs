@@ -86,8 +86,8 @@ pub fn of_ingresses(routes: Routes<Arc<Backend>>) -> Forwarder {
 pub async fn open(forwarder: Arc<Forwarder>, door: Door) -> SocketAddr {
     let listener = bind().await;
     let address = listener.local_addr().unwrap();
-    let ledger = forwarder.transport.ledger.clone();
-    let listener = http_server::Listener::Accounted(listener, Default::default(), ledger);
+    let entrance = proxy_http::memory::Entrance::new(forwarder.transport.ledger.clone());
+    let listener = http_server::Listener::Accounted(listener, Default::default(), entrance);
     tokio::spawn(doors::serve(forwarder, door, listener, Default::default()));
     address
 }

@@ -125,6 +125,7 @@ impl Relay {
     }
 
     pub async fn serve_tcp(self, listener: TcpListener, _slot: Slot) {
+        let entrance = self.ledger.clone().map(memory::Entrance::new);
         let mut connections = JoinSet::new();
         loop {
             let accepted = listener
@@ -136,8 +137,8 @@ impl Relay {
                 continue;
             };
             while connections.try_join_next().is_some() {}
-            let account = match self.ledger.clone() {
-                Some(ledger) => Some(ledger.admit(from).await),
+            let account = match entrance.clone() {
+                Some(entrance) => Some(entrance.admit(from).await),
                 None => None,
             };
             let slot = self.room.take().await;

@@ -13,6 +13,7 @@ use http_server::{Account, Socket};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 
+use super::entrance::Arrival;
 use super::ledger::{Ledger, STREAM_WINDOW};
 use super::policy::Candidate;
 use super::progress::{Moved, Progress, Wait};
@@ -38,6 +39,8 @@ pub(crate) struct Holder {
     peer: IpAddr,
     /// The connection of a stream.
     pub(super) parent: Option<Arc<Holder>>,
+    /// Set when a connection is admitted.
+    pub(super) arrival: OnceLock<Arrival>,
     /// Set when a connection is admitted. Its streams run where it does.
     pub(super) worker: OnceLock<Option<Assignment>>,
     /// The streams of a connection wait here, so that it has only one place among the waiting requests.
@@ -113,6 +116,7 @@ impl Holder {
             ledger,
             peer,
             parent,
+            arrival: OnceLock::new(),
             worker: OnceLock::new(),
             turn: tokio::sync::Mutex::new(()),
             is_ended: AtomicBool::new(false),
@@ -338,8 +342,8 @@ mod tests {
     #[tokio::test]
     async fn a_connection_keeps_its_reserve_until_its_worker_has_seen_it() {
         let ledger = Ledger::with_workers();
-        let account =
-            http_server::Accounting::admit(ledger.clone(), ([192, 0, 2, 1], 1).into()).await;
+        let entrance = crate::memory::Entrance::new(ledger.clone());
+        let account = http_server::Accounting::admit(entrance, ([192, 0, 2, 1], 1).into()).await;
         let holder = ledger.entries().holders.values().find_map(std::sync::Weak::upgrade).unwrap();
         ledger.sweep_at(Instant::now());
         assert!(holder.state().is_reserved && ledger.used() >= RESERVE_BYTES);

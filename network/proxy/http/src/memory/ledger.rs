@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use futures::future::BoxFuture;
 use http_server::budget::{Purpose, Room, tenant_share};
-use http_server::{Account, Accounting, HttpOptions};
 use tokio::sync::Notify;
 
+use super::entrance::Shares;
 use super::holder::Holder;
 use super::policy::Levels;
 use super::socket::Gauge;
@@ -63,7 +61,7 @@ pub struct Ledger {
     pub(super) stalled: AtomicU64,
     pub(super) displaced: AtomicU64,
     /// Without them, connections run beside their listener.
-    workers: Option<Workers>,
+    pub(super) workers: Option<Workers>,
 }
 
 /// Each entry removes itself when it is dropped, so none may be dropped under the lock.
@@ -72,6 +70,7 @@ pub(super) struct Entries {
     /// By ID, so a connection precedes its streams.
     pub holders: BTreeMap<u64, Weak<Holder>>,
     pub gauges: BTreeMap<u64, Weak<Gauge>>,
+    pub shares: Shares,
     pub has_sweeper: bool,
 }
 
@@ -184,7 +183,7 @@ impl Ledger {
     }
 
     /// Waits for room, in the order of arrival.
-    async fn room(&self) {
+    pub(super) async fn room(&self) {
         let _first = self.queue.lock().await;
         loop {
             let swept = self.swept.notified();
@@ -201,22 +200,6 @@ fn process_limit() -> usize {
     base::memory::limit_bytes().map_or(FALLBACK_LIMIT, |memory| {
         usize::try_from((memory / MEMORY_DIVISOR).max(MIN_LIMIT)).unwrap_or(FALLBACK_LIMIT)
     })
-}
-
-impl Accounting for Ledger {
-    fn admit(self: Arc<Self>, client: SocketAddr) -> BoxFuture<'static, Arc<dyn Account>> {
-        Box::pin(async move {
-            self.room().await;
-            let holder = Holder::new(self, client.ip().to_canonical(), None);
-            holder.worker.get_or_init(|| holder.ledger.workers.as_ref()?.assign());
-            holder.reserve();
-            holder as Arc<dyn Account>
-        })
-    }
-
-    fn http_options(&self) -> HttpOptions {
-        HttpOptions { stream_window: STREAM_WINDOW, keeps_header_case: true }
-    }
 }
 
 impl fmt::Debug for Ledger {

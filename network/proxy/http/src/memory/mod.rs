@@ -17,6 +17,7 @@
 //! fixed socket buffers, which make every distant client slow.
 
 mod bodies;
+mod entrance;
 mod holder;
 mod kernel;
 mod ledger;
@@ -28,6 +29,7 @@ mod surplus;
 mod sweep;
 
 pub use bodies::{Paced, admit_request, paced};
+pub use entrance::Entrance;
 pub(crate) use holder::Holder;
 pub use holder::{charge_to, charge_to_tenant};
 pub(crate) use ledger::STREAM_WINDOW;

@@ -43,6 +43,11 @@ impl Levels {
     pub fn admission(self) -> usize {
         self.limit / 4 * 3
     }
+
+    /// The most by which one listener's newcomers may exceed those of another that waits.
+    pub fn lead(self) -> usize {
+        self.limit / 32
+    }
 }
 
 /// A holder as a sweep has found it.

@@ -99,6 +99,8 @@ impl Sweeper {
             }
         }
         self.charge_surplus(&holders, &mut candidates);
+        let newcomers = bytes_of_newcomers(&holders, &candidates, now);
+        self.ledger.entries().shares.settle(&newcomers, self.ledger.levels());
         let is_jammed = self.is_jammed(now);
         let situation = Situation {
             levels: self.ledger.levels(),
@@ -193,10 +195,28 @@ impl Sweeper {
         let is_empty = entries.holders.is_empty() && entries.gauges.is_empty();
         if is_empty {
             entries.has_sweeper = false;
+            // No further sweep would release an entrance.
+            entries.shares.settle(&HashMap::new(), self.ledger.levels());
             self.ledger.recount(&mut self.unowned, 0);
         }
         is_empty
     }
+}
+
+/// By entrance.
+fn bytes_of_newcomers(
+    holders: &[&Arc<Holder>],
+    candidates: &[Candidate],
+    now: Instant,
+) -> HashMap<u64, usize> {
+    let mut by_entrance = HashMap::new();
+    for (holder, found) in holders.iter().zip(candidates) {
+        let connection = holder.parent.as_ref().unwrap_or(holder);
+        if let Some(entrance) = connection.arrival.get().and_then(|arrival| arrival.entrance(now)) {
+            *by_entrance.entry(entrance).or_default() += found.bytes;
+        }
+    }
+    by_entrance
 }
 
 fn read_by_owner(gauges: &[Arc<Gauge>]) -> HashMap<Option<u64>, Sockets> {
