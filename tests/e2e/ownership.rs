@@ -445,6 +445,26 @@ fn no_host_joins_a_copy_that_has_its_originals_nodes() {
 }
 
 #[test]
+fn a_server_that_joins_a_copy_prunes_no_backup_of_the_original() {
+    let shell = Shell::new();
+    let server = "coracle server --runtime none --advertise-address 127.0.0.1 --data-dir";
+    let backup = "coracle backup --repository all --keep 1 --data-dir";
+    shell.start(&format!("{server} a"));
+    shell.ok(&format!("{backup} a; coracle down --data-dir a; cp -a a copy"));
+    shell.start(&format!("{server} copy --secure-port 7443"));
+    shell.start(&format!(
+        "{server} b --node-name b --server https://127.0.0.1:7443 --token-file copy/server-token \
+         --secure-port 8443 --client-port 8379 --peer-port 8380"
+    ));
+    let saved = shell.run(&format!("{backup} b"));
+    shell.ok("coracle down --data-dir b; coracle down --data-dir copy");
+    saved.ok();
+    let listed = shell.ok("coracle backup ls --repository all -o json");
+    let backups: Vec<serde_json::Value> = serde_json::from_str(&listed).expect("a list");
+    assert_eq!(backups.iter().map(|backup| &backup["line"]).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
 fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere() {
     let shell = Shell::new();
     shell.ok(&format!("{UP}; kubectl config set-context --current --namespace chosen"));

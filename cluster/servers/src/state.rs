@@ -21,6 +21,10 @@ pub struct State {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub abandoned: Vec<String>,
     pub has_joined: bool,
+    /// True if the cluster that it joined was a copy beside its original. The two stores have the same identity, so
+    /// nothing else keeps this server's backups apart from the original's.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_joined_copy: bool,
     /// True from a join until it asks for its vote. The store then has nothing that the others lack.
     pub has_no_vote: bool,
     pub is_removed: bool,

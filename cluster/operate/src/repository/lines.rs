@@ -70,10 +70,11 @@ impl Lines {
     /// The line that `writer` has written, or else that of the other members of its store.
     fn known_line(&self, writer: &Writer) -> Option<u32> {
         let is_own = |line: &u32| self.writers(*line).iter().any(|it| writer.is_directory_of(it));
-        let is_peer = |it: &&Writer| writer.shares_store_with(it) && writer.member != it.member;
         let is_of_peers = |line: &u32| {
             let writers = self.writers(*line);
-            writer.has_peers && !writers.is_empty() && writers.iter().all(is_peer)
+            writer.has_peers
+                && !writers.is_empty()
+                && writers.iter().all(|it| writer.is_peer_of(it))
         };
         let numbers = self.numbers();
         let of_peers: Vec<u32> = numbers.iter().copied().filter(is_of_peers).collect();
@@ -160,6 +161,7 @@ mod tests {
             "moved" => ("a:/e", "s", "1", 1, None),
             "copied" => ("a:/f", "s", "1", 2, None),
             "peer" => ("b:/d", "s", "2", 1, None),
+            "joined-copy" => ("f:/d", "s", "7", 1, None),
             "in-place" => ("a:/d", "t", "3", 3, Some(10)),
             "moved-restored" => ("a:/e", "t", "3", 3, Some(10)),
             "drill" => ("c:/d", "u", "4", 1, Some(10)),
@@ -176,6 +178,7 @@ mod tests {
             restored_from,
             directory_id: matches!(who, "prod" | "moved-restored").then(|| "first".to_owned()),
             is_copy: who == "copied",
+            has_joined_copy: who == "joined-copy",
             ..Writer::default()
         }
     }
@@ -215,6 +218,8 @@ mod tests {
             ("prod:10 peer:20 copied:11 peer:30", "1121", Some("peer:30")),
             ("prod:10 copied:11", "12", Some("copied:11")),
             ("prod:10 copied:11 peer:20 peer:30", "1233", Some("peer:30")),
+            ("prod:10 joined-copy:11 prod:20", "121", Some("prod:20")),
+            ("prod:10 copied:11 joined-copy:12 prod:20", "1221", Some("prod:20")),
             ("prod:10 moved:20 in-place:11", "112", None),
             ("prod:10 in-place:11 peer:20?", "112", Some("in-place:11")),
             ("earlier:20 drill:11 prod:30", "121", Some("prod:30")),

@@ -42,6 +42,9 @@ pub struct Writer {
     pub restored_from: Option<i64>,
     /// True if the directory was copied or restored beside its original.
     pub is_copy: bool,
+    /// True for a server that has joined such a copy.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_joined_copy: bool,
 }
 
 #[derive(Deserialize)]
@@ -64,6 +67,7 @@ impl Writer {
             directory_id: directory_id(path),
             restored_from: restored_from(path)?,
             is_copy: is_copy || data_dir::is_copy(path),
+            has_joined_copy: servers::State::read(path).is_ok_and(|state| state.has_joined_copy),
             ..Self::default()
         };
         let store = data_dir::store_path(path);
@@ -97,6 +101,14 @@ impl Writer {
 
     pub fn shares_store_with(&self, other: &Self) -> bool {
         self.store.is_some() && self.store == other.store
+    }
+
+    /// True if `other` is another member of the same cluster. A copied directory keeps its store's identity.
+    pub fn is_peer_of(&self, other: &Self) -> bool {
+        let is_original = !other.is_copy && !other.has_joined_copy;
+        self.shares_store_with(other)
+            && self.member != other.member
+            && !(self.has_joined_copy && is_original)
     }
 
     /// True for the same directory, also after a restore into it, a rename, or a change of the host's name.

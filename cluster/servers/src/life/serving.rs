@@ -23,6 +23,7 @@ use crate::membership::Membership;
 use crate::new_address::follow_address;
 use crate::roster::{Record, Roster};
 use crate::routes::Routes;
+use crate::state::State;
 use crate::token::{AGENT_FILE, SERVER_FILE, Token};
 use crate::tunnel::Entrance;
 use crate::{pins, vip};
@@ -58,6 +59,8 @@ impl Server<'_> {
             has_volumes: volumes.as_ref().is_some_and(|own| own.has_node),
             reports_keys: true,
             reads_bin_pages: true,
+            is_of_copy: self.original_port.is_some()
+                || State::read(self.data_dir.path())?.has_joined_copy,
         };
         self.create_agent_tokens(cluster, &roster).await?;
         if let Err(error) = crate::k3s_tokens::link(&self.flags.k3s.directory, self.data_dir.path())
