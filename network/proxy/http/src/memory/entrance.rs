@@ -119,7 +119,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_listener_with_costly_newcomers_lets_another_go_first() {
-        let limit = 1 << 20;
+        let limit = 512 << 10;
         let client = SocketAddr::from(([192, 0, 2, 1], 1));
         // The age of the costly connection, whether the other listener has a client, and the outcome.
         for (age, has_rival, is_admitted) in [

@@ -99,7 +99,12 @@ impl Sweeper {
             }
         }
         self.charge_surplus(&holders, &mut candidates);
-        let newcomers = bytes_of_newcomers(&holders, &candidates, now);
+        // A sweep can also meet a listener that is just passing, which is no reason to hold back another.
+        let newcomers = if self.ledger.is_tight() {
+            bytes_of_newcomers(&holders, &candidates, now)
+        } else {
+            HashMap::new()
+        };
         self.ledger.entries().shares.settle(&newcomers, self.ledger.levels());
         let is_jammed = self.is_jammed(now);
         let situation = Situation {
