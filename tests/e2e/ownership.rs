@@ -446,7 +446,7 @@ fn no_host_joins_a_copy_that_has_its_originals_nodes() {
 
 #[test]
 fn a_server_that_joins_a_copy_prunes_no_backup_of_the_original() {
-    let shell = Shell::new();
+    let shell = Shell::new().with_data_dir("copy");
     let server = "coracle server --runtime none --advertise-address 127.0.0.1 --data-dir";
     let backup = "coracle backup --repository all --keep 1 --data-dir";
     shell.start(&format!("{server} a"));
@@ -456,6 +456,9 @@ fn a_server_that_joins_a_copy_prunes_no_backup_of_the_original() {
         "{server} b --node-name b --server https://127.0.0.1:7443 --token-file copy/server-token \
          --secure-port 8443 --client-port 8379 --peer-port 8380"
     ));
+    eventually("the server knows its peer", || {
+        shell.run("grep -q :7443 b/server.json").succeeded()
+    });
     let saved = shell.run(&format!("{backup} b"));
     shell.ok("coracle down --data-dir b; coracle down --data-dir copy");
     saved.ok();

@@ -155,7 +155,7 @@ mod tests {
             has_volumes,
             reports_keys: true,
             reads_bin_pages: true,
-            is_of_copy: false,
+            copy: None,
         });
         for (serving, expected) in [(&[1, 2, 3][..], "2"), (&[1, 3], "3"), (&[1], "1"), (&[], "2")]
         {

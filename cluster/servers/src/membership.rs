@@ -285,7 +285,7 @@ mod tests {
             has_volumes: false,
             reports_keys: true,
             reads_bin_pages: true,
-            is_of_copy: false,
+            copy: None,
         };
         let member = |(name, host): (&str, u8)| Member {
             id: host.into(),

@@ -33,9 +33,9 @@ pub struct Record {
     /// True if its release reads the pages in which nodes list their bins. The API server reads this field.
     #[serde(default)]
     pub reads_bin_pages: bool,
-    /// True if it runs as a copy beside its original, or has joined one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_of_copy: bool,
+    /// The [place](crate::State::place) of the copy beside its original that it is, or has joined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<String>,
 }
 
 impl Record {

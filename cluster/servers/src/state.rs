@@ -21,16 +21,21 @@ pub struct State {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub abandoned: Vec<String>,
     pub has_joined: bool,
-    /// True if the cluster that it joined was a copy beside its original. The two stores have the same identity, so
-    /// nothing else keeps this server's backups apart from the original's.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_joined_copy: bool,
+    /// The [place](Self::place) of the cluster that it joined, if that was a copy beside its original. The two stores
+    /// have the same identity, so nothing else keeps this server's backups apart from the original's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joined_copy: Option<String>,
     /// True from a join until it asks for its vote. The store then has nothing that the others lack.
     pub has_no_vote: bool,
     pub is_removed: bool,
 }
 
 impl State {
+    /// `HOST:DIRECTORY`, by which a backup names its writer.
+    pub fn place(data_dir: &Path) -> std::io::Result<String> {
+        Ok(format!("{}:{}", local::node_name::host_name(), data_dir.canonicalize()?.display()))
+    }
+
     pub fn read(data_dir: &Path) -> anyhow::Result<Self> {
         let path = data_dir.join(FILE);
         if !path.exists() {

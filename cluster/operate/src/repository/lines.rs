@@ -178,7 +178,7 @@ mod tests {
             restored_from,
             directory_id: matches!(who, "prod" | "moved-restored").then(|| "first".to_owned()),
             is_copy: who == "copied",
-            has_joined_copy: who == "joined-copy",
+            joined_copy: (who == "joined-copy").then(|| "a:/f".to_owned()),
             ..Writer::default()
         }
     }
@@ -220,6 +220,7 @@ mod tests {
             ("prod:10 copied:11 peer:20 peer:30", "1233", Some("peer:30")),
             ("prod:10 joined-copy:11 prod:20", "121", Some("prod:20")),
             ("prod:10 copied:11 joined-copy:12 prod:20", "1221", Some("prod:20")),
+            ("prod:10 joined-copy:11 copied:12 peer:20", "1221", Some("peer:20")),
             ("prod:10 moved:20 in-place:11", "112", None),
             ("prod:10 in-place:11 peer:20?", "112", Some("in-place:11")),
             ("earlier:20 drill:11 prod:30", "121", Some("prod:30")),

@@ -42,9 +42,9 @@ pub struct Writer {
     pub restored_from: Option<i64>,
     /// True if the directory was copied or restored beside its original.
     pub is_copy: bool,
-    /// True for a server that has joined such a copy.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_joined_copy: bool,
+    /// The `place` of such a copy, for a server that has joined it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joined_copy: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -61,13 +61,13 @@ impl Writer {
             .inspect_err(|error| eprintln!("warning: this directory counts as a copy: {error}"))
             .map_or(true, |origin| origin.is_some_and(|origin| origin.copy_of.is_some()));
         let mut writer = Self {
-            place: format!("{}:{}", node_name::host_name(), path.canonicalize()?.display()),
+            place: servers::State::place(path)?,
             machine: files::sha256(format!("coracle backup {}", machine_id.trim()).as_bytes()),
             cluster: data_dir::identity(path),
             directory_id: directory_id(path),
             restored_from: restored_from(path)?,
             is_copy: is_copy || data_dir::is_copy(path),
-            has_joined_copy: servers::State::read(path).is_ok_and(|state| state.has_joined_copy),
+            joined_copy: servers::State::read(path).ok().and_then(|state| state.joined_copy),
             ..Self::default()
         };
         let store = data_dir::store_path(path);
@@ -105,10 +105,12 @@ impl Writer {
 
     /// True if `other` is another member of the same cluster. A copied directory keeps its store's identity.
     pub fn is_peer_of(&self, other: &Self) -> bool {
-        let is_original = !other.is_copy && !other.has_joined_copy;
-        self.shares_store_with(other)
-            && self.member != other.member
-            && !(self.has_joined_copy && is_original)
+        let is_same_copy = match (&self.joined_copy, &other.joined_copy) {
+            (Some(copy), None) => *copy == other.place,
+            (None, Some(copy)) => *copy == self.place,
+            (own, theirs) => own == theirs,
+        };
+        self.shares_store_with(other) && self.member != other.member && is_same_copy
     }
 
     /// True for the same directory, also after a restore into it, a rename, or a change of the host's name.

@@ -45,8 +45,8 @@ impl Server<'_> {
             if let Some(other) = records.iter().find(|record| record.name != self.name()) {
                 self.check_pod_ranges(other)?;
             }
-            let is_copy = records.iter().any(|record| record.is_of_copy);
-            State::update(self.data_dir.path(), |state| state.has_joined_copy = is_copy)?;
+            let copy = records.into_iter().find_map(|record| record.copy);
+            State::update(self.data_dir.path(), |state| state.joined_copy = copy)?;
         }
         Ok(())
     }

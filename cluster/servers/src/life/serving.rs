@@ -59,8 +59,7 @@ impl Server<'_> {
             has_volumes: volumes.as_ref().is_some_and(|own| own.has_node),
             reports_keys: true,
             reads_bin_pages: true,
-            is_of_copy: self.original_port.is_some()
-                || State::read(self.data_dir.path())?.has_joined_copy,
+            copy: self.copy()?,
         };
         self.create_agent_tokens(cluster, &roster).await?;
         if let Err(error) = crate::k3s_tokens::link(&self.flags.k3s.directory, self.data_dir.path())
@@ -117,6 +116,15 @@ impl Server<'_> {
         let present = || SocketAddr::new(host.borrow().address, cluster.port);
         serving.wait_for(|all| all.contains(&record.address) || all.contains(&present())).await?;
         Ok(())
+    }
+
+    /// The place of the copy that this server is, or has joined.
+    fn copy(&self) -> anyhow::Result<Option<String>> {
+        let path = self.data_dir.path();
+        if self.original_port.is_some() {
+            return Ok(Some(State::place(path)?));
+        }
+        Ok(State::read(path)?.joined_copy)
     }
 
     /// The reason why no host may join a copy beside its original. Strangers can read it, so it names no path.
