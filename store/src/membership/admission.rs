@@ -96,9 +96,22 @@ impl Subject<'_> {
 
     /// True if a member with a log has to leave.
     pub fn is_outsider(&self, known: &Known, reports: &[Report]) -> bool {
-        let foreign: Vec<&Report> =
-            reports.iter().filter(|report| self.is_foreign(known, report)).collect();
-        self.is_outvoted(&foreign, Published::Name)
+        let is_apart =
+            |report: &&Report| self.is_foreign(known, report) || self.is_stranger(report);
+        self.is_outvoted(&reports.iter().filter(is_apart).collect::<Vec<_>>(), Published::Name)
+    }
+
+    /// True if the reporter votes in a membership without this member, and is none of this member's voters.
+    ///
+    /// Both were replaced then, so neither has noted the other's directory. Nor does a call tell this member that it
+    /// was removed, since it asks for the reporter's predecessor.
+    fn is_stranger(&self, report: &Report) -> bool {
+        report.answer.standing.as_ref().is_some_and(|standing| {
+            let is_reporter = |member: &pb::KnownMember| member.id == standing.member_id;
+            report.voters().any(is_reporter)
+                && !self.voters.iter().any(is_reporter)
+                && report.logged().iter().all(|member| member.id != self.identity.member_id)
+        })
     }
 
     /// True if the reporter is of another cluster, or one of the two has met another directory in the other's place.
@@ -255,6 +268,29 @@ mod tests {
                 expected,
                 "{letters} {directories:?}"
             );
+        }
+    }
+
+    #[test]
+    fn successors_of_its_peers_end_a_member_only_if_it_was_replaced_too() {
+        let known = Known { own: 10, peers: [(2, 20), (3, 30)].into() };
+        // The ids that the others have at the three addresses, and their own directories.
+        for (ids, directories, expected) in [
+            ([4, 5, 6], [50, 60], true),
+            ([4, 2, 6], [21, 60], true),
+            ([1, 5, 6], [50, 60], false),
+            // Member 2 tells it that it was removed.
+            ([4, 2, 6], [20, 60], false),
+        ] {
+            let mut reports = reports("hh");
+            for (at, report) in reports.iter_mut().enumerate() {
+                let standing = report.answer.standing.as_mut().expect("it is of this release");
+                standing.logged.iter_mut().zip(ids).for_each(|(member, id)| member.id = id);
+                standing.member_id = ids[at + 1];
+                standing.logged[at + 1].directory = directories[at];
+            }
+            let subject = Subject { identity: IDENTITY, voters: &voters(3) };
+            assert_eq!(subject.is_outsider(&known, &reports), expected, "{ids:?} {directories:?}");
         }
     }
 }
