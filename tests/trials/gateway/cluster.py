@@ -61,5 +61,7 @@ def self_signed(lab: Lab, host: str) -> tuple[Path, Path]:
     """A certificate that is also an authority, and its P-256 key."""
     certificate, key = (lab.work / f"{host.removeprefix('*.')}.{ending}" for ending in ("crt", "key"))
     request = f"req -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN={host} -addext subjectAltName=DNS:{host}"
+    # Python refuses an authority without it.
+    request += " -addext keyUsage=digitalSignature,keyCertSign"
     run("openssl", *request.split(), "-days", "365", "-out", certificate, "-keyout", key)
     return certificate, key
