@@ -118,16 +118,14 @@ fn a_store_in_memory_is_neither_upgraded_nor_installed_whatever_names_it() {
     let shell = Shell::new().with_data_dir("/var/lib/coracle");
     shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster, runtime: none, flags: {memory: true}}' >c.yaml");
     shell.refuses("coracle install --print up --config c.yaml", "--memory");
-    shell.ok("coracle up --config c.yaml >log 2>&1 </dev/null &");
-    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.start("coracle up --config c.yaml");
     shell.refuses("rm c.yaml; coracle upgrade plan", "would delete the data");
 }
 
 #[test]
 fn start_stop_and_delete_keep_the_settings_and_do_not_name_the_only_cluster() {
     let shell = Shell::new();
-    shell.ok("coracle up --runtime hollow --nodes 2 >log 2>&1 </dev/null &");
-    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.start("coracle up --runtime hollow --nodes 2");
     shell.refuses("coracle start typo", "there is no cluster typo");
     let told = shell.ok("exec 2>&1; coracle stop; coracle start; kubectl get nodes; coracle ctl get a; coracle delete");
     assert!(
@@ -256,8 +254,9 @@ fn a_server_keeps_its_secrets_in_an_upgrade_and_a_rollback() {
     let shell = Shell::new().with_data_dir("data");
     shell.ok("mkdir former; { cat coracle; echo; } >former/coracle; chmod +x former/coracle");
     shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster, flags: {agent-token: sesame-sesame-sesame}}' >c.yaml");
-    shell.ok("former/coracle server --runtime none --advertise-address 127.0.0.1 --config c.yaml >log 2>&1 </dev/null &");
-    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.start(
+        "former/coracle server --runtime none --advertise-address 127.0.0.1 --config c.yaml",
+    );
     shell.refuses("mv c.yaml away; coracle upgrade apply", "would lose --agent-token");
     for line in
         ["mv away c.yaml; coracle upgrade apply", "rm c.yaml; coracle upgrade rollback --data"]
@@ -274,10 +273,7 @@ fn a_server_keeps_its_secrets_in_an_upgrade_and_a_rollback() {
 fn no_start_revives_a_deleted_agent_token() {
     let shell = Shell::new().with_data_dir("data");
     let start = |flag: &str| {
-        shell.ok(&format!(
-            ": >log; coracle server --runtime none --advertise-address 127.0.0.1 {flag} >log 2>&1 </dev/null &"
-        ));
-        eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+        shell.start(&format!("coracle server --runtime none --advertise-address 127.0.0.1 {flag}"));
         shell.ok("coracle token ls")
     };
     let deleted = "abcdef.0123456789abcdef";
@@ -325,8 +321,9 @@ const FORGET_FLAG: &str = r#"printf '#!/bin/sh\nexec %s/coracle $(echo "$@" | se
 fn former_server() -> Shell {
     let shell = Shell::new().with_data_dir("data");
     shell.ok("mkdir former; { cat coracle; echo; } >former/coracle; chmod +x former/coracle");
-    shell.ok("former/coracle server --runtime none --advertise-address 127.0.0.1 --tls-san a.test >log 2>&1 </dev/null &");
-    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.start(
+        "former/coracle server --runtime none --advertise-address 127.0.0.1 --tls-san a.test",
+    );
     shell
 }
 

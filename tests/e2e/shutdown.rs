@@ -12,7 +12,7 @@ const PRELUDE: &str = r#"
     unset CORACLE_GRACE_PERIOD
     export KUBECONFIG=$HOME/data/admin.kubeconfig
     within() { local -; set +x; for _ in $(seq 600); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done; "$@"; }
-    start() { $NODE >node.log 2>&1 </dev/null & pid=$!; within grep -E '^ready in|is registered' node.log; }
+    start() { : >node.log; $NODE >node.log 2>&1 </dev/null & pid=$!; within grep -E '^ready in|is registered' node.log; }
     stop() { kill $pid; wait $pid; }
     has() { [ "$(kubectl get pod $1 -o jsonpath="$2")" = "$3" ]; }
     finish() {

@@ -61,7 +61,7 @@ impl Shell {
         // The background process would empty a former `log` only after `grep` may have found its last start in it.
         self.ok(&format!(
             "rm -f log; {command} >log 2>&1 </dev/null &
-            until grep -qs '^ready' log; do kill -0 $! || {{ cat log >&2; exit 1; }}; sleep 0.1; done
+            until grep -qs '^ready in' log; do kill -0 $! || {{ cat log >&2; exit 1; }}; sleep 0.1; done
             echo $!"
         ))
     }
