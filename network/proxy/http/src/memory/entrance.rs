@@ -77,7 +77,7 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// Where and when a connection was admitted.
+/// The entrance and the time of a connection's admission.
 #[derive(Clone, Copy)]
 pub(super) struct Arrival {
     entrance: u64,
