@@ -52,14 +52,19 @@ impl Report {
 
     /// Prints the errors; returns true if there were none.
     pub fn print_errors(&self) -> anyhow::Result<bool> {
+        let failures = self.failures();
+        failures.iter().try_for_each(line)?;
+        Ok(failures.is_empty())
+    }
+
+    /// The lines that report the errors, as etcdctl words them.
+    fn failures(&self) -> Vec<String> {
         if self.errors.is_empty() {
-            return Ok(true);
+            return Vec::new();
         }
-        line(format_args!("FAIL: too many errors"))?;
-        for (error, count) in &self.errors {
-            line(format_args!("FAIL: ERROR({error}) -> {count}"))?;
-        }
-        Ok(false)
+        let each =
+            self.errors.iter().map(|(error, count)| format!("FAIL: ERROR({error}) -> {count}"));
+        std::iter::once("FAIL: too many errors".to_owned()).chain(each).collect()
     }
 }
 
@@ -73,10 +78,11 @@ mod tests {
         for millis in [100, 300] {
             report.note(Duration::from_millis(millis), Ok(()));
         }
+        assert!(report.failures().is_empty());
         report.note(Duration::from_secs(9), Err(anyhow::anyhow!("refused")));
         let figures = report.figures(Duration::from_secs(4));
         assert_eq!((figures.rate, figures.slowest), (0.5, 0.3));
         assert!((figures.deviation - 0.1).abs() < 1e-9);
-        assert!(!report.print_errors().expect("standard output is open"));
+        assert_eq!(report.failures(), ["FAIL: too many errors", "FAIL: ERROR(refused) -> 1"]);
     }
 }
