@@ -19,7 +19,7 @@ from .tables import markdown, table
 RESULTS, PAGE, PICTURES = Path("docs/benchmarks.json"), Path("docs/benchmarks.md"), Path("docs/pictures")
 METHODS = Path("tests/bench/methods.toml")
 PAGES = [PAGE, Path("README.md")]
-FACTS = {"CPU", "memory", "disk", "system", "Coracle", "checkout"}
+FACTS = {"CPU", "memory", "disk", "system", "Coracle"}
 BLOCK = re.compile(r"(<!-- results: ([^\n]+) -->\n).*?(<!-- end of results -->)", re.DOTALL)
 
 # For each chart its title, its peer, and for each pair of bars the label, the row and the figure's name.
