@@ -7,7 +7,8 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::{NixPath, libc};
-use rustix::fs::{Mode, OFlags, ResolveFlags, mkdirat, openat, openat2};
+use runtime_contract::host::kernel::openat2;
+use rustix::fs::{Mode, OFlags, ResolveFlags, mkdirat, openat};
 
 use runtime_contract::Propagation;
 use runtime_contract::host::untrusted::path_of;

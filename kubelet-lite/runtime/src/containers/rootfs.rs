@@ -7,11 +7,10 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
-use rustix::fs::{
-    AtFlags, CWD, Gid, Mode, OFlags, ResolveFlags, Uid, chownat, mkdirat, openat, openat2,
-};
+use rustix::fs::{AtFlags, CWD, Gid, Mode, OFlags, ResolveFlags, Uid, chownat, mkdirat, openat};
 
 use super::directory::ContainerDirectory;
+use runtime_contract::host::kernel::openat2;
 use runtime_contract::host::user_namespace::{Ids, overlay_attributes};
 
 /// Longest mount options, in bytes: the kernel takes one page.

@@ -72,4 +72,23 @@ mod tests {
         assert!(holds(&root.join("file"), b"four"));
         assert!(!holds(&root.join("file"), b"fou") && !holds(&root.join("pipe"), b""));
     }
+
+    #[test]
+    fn a_link_upwards_is_followed_while_other_files_are_renamed() {
+        let (root, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        std::fs::write(root.path().join("file"), "four").unwrap();
+        symlink("../file", root.path().join("link")).unwrap();
+        let [here, there] = ["here", "there"].map(|name| elsewhere.path().join(name));
+        std::fs::write(&here, "").unwrap();
+        let renaming = std::thread::spawn(move || {
+            for _ in 0..5000 {
+                std::fs::rename(&here, &there).unwrap();
+                std::fs::rename(&there, &here).unwrap();
+            }
+        });
+        while !renaming.is_finished() {
+            assert_eq!(read(root.path(), Path::new("link"), 4).unwrap(), b"four");
+        }
+        renaming.join().unwrap();
+    }
 }

@@ -9,7 +9,8 @@ use std::os::fd::{OwnedFd, RawFd};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::signal::{SigSet, SigmaskHow, sigprocmask};
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
+use runtime_contract::host::kernel::openat2;
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use rustix::thread::CpuSet;
 
 use super::output::is_null_device;

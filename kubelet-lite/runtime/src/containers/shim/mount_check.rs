@@ -9,7 +9,8 @@ use std::path::Path;
 
 use libcontainer::oci_spec::runtime::Spec;
 use nix::sys::statfs::{PROC_SUPER_MAGIC, fstatfs};
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
+use runtime_contract::host::kernel::openat2;
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat};
 
 use crate::containers::mount_targets::is_replaceable;
 use runtime_contract::MASKED_PATHS;

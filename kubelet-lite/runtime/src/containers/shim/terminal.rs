@@ -13,7 +13,8 @@ use nix::libc;
 use nix::mount::{MsFlags, mount};
 use nix::sys::statfs::{DEVPTS_SUPER_MAGIC, fstatfs};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, fchown, geteuid};
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+use runtime_contract::host::kernel::openat2;
+use rustix::fs::{Mode, OFlags, ResolveFlags};
 
 const FIRST: &str = "/dev/pts/0";
 const CONSOLE: &str = "/dev/console";

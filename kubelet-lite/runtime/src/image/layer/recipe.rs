@@ -21,7 +21,8 @@ use std::rc::Rc;
 use flate2::Compression;
 use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+use runtime_contract::host::kernel::openat2;
+use rustix::fs::{Mode, OFlags, ResolveFlags};
 
 const PARTS: &str = "parts";
 const RAW: u8 = b'R';

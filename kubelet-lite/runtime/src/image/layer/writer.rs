@@ -20,11 +20,12 @@ use runtime_contract::host::untrusted::path_of;
 use super::entry::{Entry, Kind};
 use super::recipe::Recipe;
 use crate::image::limits::{MAX_ENTRIES, MAX_PATH_DEPTH};
+use runtime_contract::host::kernel::openat2;
 use runtime_contract::host::user_namespace::Ids;
 use rustix::fs::{
     AtFlags, CWD, FileType, Gid, Mode, OFlags, ResolveFlags, Timespec, Timestamps, Uid, XattrFlags,
     chmodat, chownat, fchmod, fchown, linkat, lsetxattr, makedev, mkdirat, mknodat, openat,
-    openat2, readlinkat, symlinkat, unlinkat, utimensat,
+    readlinkat, symlinkat, unlinkat, utimensat,
 };
 use rustix::io::Errno;
 

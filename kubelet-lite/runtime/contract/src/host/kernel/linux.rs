@@ -8,10 +8,14 @@ use std::path::Path;
 use nix::mount::{MntFlags, MsFlags, umount2};
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
-use rustix::fs::{AtFlags, Gid, Mode, OFlags, ResolveFlags, chownat, openat, openat2};
+use rustix::fs::{AtFlags, Gid, Mode, OFlags, ResolveFlags, chownat, openat};
+use rustix::io::Errno;
 use rustix::path::Arg;
 
 use super::{Mounting, Within};
+
+/// Attempts at one lookup. They are bounded because a pod can rename files without pause.
+const MAX_LOOKUPS: usize = 1024;
 
 pub fn mount(target: &Path, mounting: Mounting<'_>) -> nix::Result<()> {
     let tmpfs =
@@ -73,6 +77,28 @@ pub fn open_within(
         Within::MountWithoutLinks => ResolveFlags::NO_XDEV | ResolveFlags::NO_SYMLINKS,
     };
     openat2(directory, path, flags | OFlags::CLOEXEC, Mode::empty(), resolve).map(File::from)
+}
+
+/// The system call of this name, repeated while it is disturbed. Use it in place of rustix's.
+///
+/// With `IN_ROOT` or `BENEATH`, the kernel answers `EAGAIN` if a lookup passes `..` while anything on the host is
+/// renamed or mounted. Ordinary images have such links, as `/var/run` to `../run`.
+pub fn openat2(
+    directory: impl AsFd,
+    path: impl Arg,
+    flags: OFlags,
+    mode: Mode,
+    resolve: ResolveFlags,
+) -> rustix::io::Result<OwnedFd> {
+    path.into_with_c_str(|path| {
+        for _ in 0..MAX_LOOKUPS {
+            match rustix::fs::openat2(&directory, path, flags, mode, resolve) {
+                Err(Errno::AGAIN) => {}
+                opened => return opened,
+            }
+        }
+        Err(Errno::AGAIN)
+    })
 }
 
 /// Sets the group of a file of [`look`], which may be a link.
