@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use robustness::chaos::cluster::Binary;
 use robustness::chaos::disk::{Controls, FaultLibrary, Name, unsynced_names};
+use store::MemberFolder;
 
 /// Longer than a member takes on the busiest machine.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -62,9 +63,11 @@ fn the_directories_of_a_new_member_are_durable_before_it_serves() {
     drop(member);
     let names = journal.join("names");
     assert!(std::fs::metadata(&names).is_ok_and(|about| about.len() > 0), "nothing was journalled");
+    // A start rebuilds sled's files, so the member serves without waiting for their directory to be durable.
+    let disposable = MemberFolder::new(&data).store().join("sled");
     for name in unsynced_names(&names).expect("readable") {
         if let Name::MakeDirectory { path } = &name {
-            assert!(path.starts_with(data.join("sled")), "may be lost with all it holds: {name:?}");
+            assert!(path.starts_with(&disposable), "may be lost with all it holds: {name:?}");
         }
     }
 }
