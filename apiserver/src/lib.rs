@@ -50,7 +50,9 @@ pub use apiserver_core::clock::{SharedSources, Sources, SystemSources};
 pub use apiserver_core::encryption::{REWRITE_DONE, REWRITE_KEY, is_encrypted};
 pub use apiserver_core::journal::{FreeSpace, ROOT as JOURNAL_ROOT, Settings as JournalSettings};
 pub use apiserver_core::kinds::service::{BadRanges, ServiceRanges};
-pub use apiserver_core::kubelet::{admit_kubelets, confine_kubelets, pin_kubelet_port};
+pub use apiserver_core::kubelet::{
+    admit_kubelets, confine_kubelets, dial_kubelet_at, pin_kubelet_port,
+};
 pub use apiserver_core::listener::serve_within;
 pub use apiserver_core::metrics::{CertificateEnds, component_metrics};
 pub use apiserver_core::parts::{Part, Parts};

@@ -15,6 +15,7 @@ const DEFAULT_KUBELET_PORT: u16 = 10250;
 static OWN_NODE: OnceLock<String> = OnceLock::new();
 static OWN_PODS: OnceLock<ipnet::IpNet> = OnceLock::new();
 static OWN_PORT: OnceLock<u16> = OnceLock::new();
+static ON_LOOPBACK: OnceLock<(String, IpAddr)> = OnceLock::new();
 
 /// Keeps this process from dialling the kubelets of other hosts than that of `own_node`. Those of a cluster's original
 /// accept the certificate of its copy, and would run the copy's `exec` in their pods.
@@ -26,6 +27,11 @@ pub fn confine_kubelets(own_node: &str) {
 /// has reported, its Node has the port of the original's.
 pub fn pin_kubelet_port(port: u16) {
     let _ = OWN_PORT.set(port);
+}
+
+/// Dials the kubelet of `node` at an address of loopback, because the address of its Node serves only the pods.
+pub fn dial_kubelet_at(node: &str, address: IpAddr) {
+    ON_LOOPBACK.get_or_init(|| (node.to_owned(), address));
 }
 
 /// Exempts the further nodes, whose addresses are in `pods`, from [`confine_kubelets`]. A copy's Nodes cannot tell
@@ -58,6 +64,8 @@ impl KubeletClient {
         })?;
         // A kubelet whose address is shared or unproven has a certificate without it.
         let name = text(node, "metadata.name");
+        let on_loopback = ON_LOOPBACK.get().filter(|(own, _)| own == name);
+        let host = on_loopback.map_or(host, |(_, address)| address.to_string());
         let mut names = [host.clone(), certs::node::reserved_name(name)];
         // No certificate has an address of the pods' range, so that attempt comes second.
         let range = text(node, "spec.podCIDR").parse::<ipnet::IpNet>();

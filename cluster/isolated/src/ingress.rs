@@ -50,7 +50,7 @@ impl Fleet {
             addresses.extend(network.loopback().map(first_of));
             addresses.push(address(0).into());
         } else if options.services.ingress && !network.is_routed() {
-            let bound = options.bind_address;
+            let bound = options.bind_address();
             addresses.push(if bound.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { bound });
             addresses.push(address(1).into());
         }

@@ -70,7 +70,7 @@ impl LivePorts {
 
     async fn new(options: &Settings, nodes: Nodes) -> anyhow::Result<Self> {
         let mut ports = Self {
-            bind_address: options.bind_address,
+            bind_address: options.bind_address(),
             record: options.record.clone(),
             wanted: Vec::new(),
             open: Vec::new(),
@@ -106,17 +106,17 @@ impl LivePorts {
     }
 
     pub(crate) fn notes(&self) -> Vec<String> {
-        let is_narrowed = |port: &&PublishedPort| {
-            self.is_of_service(port) && port.address.is_some_and(|own| !own.is_unspecified())
+        let is_ignored = |port: &&PublishedPort| {
+            self.is_of_service(port) && port.address.is_some_and(|own| own != self.bind_address)
         };
         let note = |port: &PublishedPort| {
             format!(
-                "node port {} is open at all addresses, whichever --publish names; \
-                 `--kube-proxy-arg nodeport-addresses=CIDR` narrows that",
-                port.node_port
+                "node port {} is open at {}, whichever address --publish names; give --bind-address, or publish it \
+                 under another number",
+                port.node_port, self.bind_address
             )
         };
-        self.wanted.iter().filter(is_narrowed).map(note).collect()
+        self.wanted.iter().filter(is_ignored).map(note).collect()
     }
 
     /// Lets the Ingress serve the ports that lead to a node's 80 or 443, while no pod has those. `ports` are the ones

@@ -50,7 +50,7 @@ impl Fleet {
         api_url: String,
         ingress_flags: Vec<String>,
     ) -> anyhow::Result<Self> {
-        let offered = [options.bind_address, advertised_address(options.bind_address)];
+        let offered = [options.bind_address(), advertised_address(options.bind_address())];
         // First, because it closes its directory to other users.
         let images = Store::open_for_nodes(&images_path(path))?;
         let plan = Plan {

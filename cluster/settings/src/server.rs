@@ -33,6 +33,9 @@ fn for_server(flag: clap::Arg) -> clap::Arg {
     ];
     match Key::from_flag(&flag) {
         key if key == key!("config") => flag.help(CONFIG),
+        key if key == key!("bind-address") => {
+            flag.help("Address to listen on [default: 0.0.0.0]").long_help(None)
+        }
         key if of_one_process.contains(&key) => flag.hide(true),
         _ => flag,
     }
@@ -123,7 +126,8 @@ impl ServerFlags {
             )));
         }
         let is_heard = |vip: IpAddr| {
-            up.bind_address.is_unspecified() && (vip.is_ipv4() || up.bind_address.is_ipv6())
+            let bound = up.bind_address.unwrap_or(std::net::Ipv4Addr::UNSPECIFIED.into());
+            bound.is_unspecified() && (vip.is_ipv4() || bound.is_ipv6())
         };
         if self.vip.is_some_and(|vip| !is_heard(vip)) {
             return Err(Usage("--vip needs --bind-address 0.0.0.0, or :: for IPv6; name this host's own address with --advertise-address".to_owned()));

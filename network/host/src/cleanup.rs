@@ -7,7 +7,7 @@ use base::task::BoxFuture;
 
 use crate::link::Netlink;
 use crate::nftables::{self, Family};
-use crate::{Error, Names, firewall, forwarding, nat, netns, node_netns, transparent};
+use crate::{Error, Names, firewall, forwarding, nat, netns, node_netns, reach, transparent};
 
 /// Interfaces and namespaces of a cluster that exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,6 +68,7 @@ async fn remove_network(names: &Names) -> Result<(), Error> {
     note(firewall::withdraw(names));
     note(remove_policies(names));
     note(forwarding::release(names));
+    note(reach::release(names));
     note(remove_return_path(&netlink));
     first_failure
 }

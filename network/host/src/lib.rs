@@ -1,8 +1,8 @@
 //! A node's pod network: namespaces, links, addresses, NAT and address management.
 //!
 //! Nothing here knows the API: a function does one thing to the kernel (or to one file) and returns,
-//! and the kubelet's runtime decides when. Only [`NatTable`], [`firewall::Admission`] and [`forwarding`] go
-//! on by themselves, to put back rules that other programs remove.
+//! and the kubelet's runtime decides when. Only [`NatTable`], [`firewall::Admission`], [`forwarding`] and
+//! [`reach`] go on by themselves, to put back rules that other programs remove.
 //!
 //! Everything that is created carries a name derived from the cluster ([`Names`]), so that
 //! [`cleanup`] can remove all of one cluster's traces without a record of what was made, and two
@@ -44,6 +44,7 @@ mod pod;
 mod pod_settings;
 pub mod policy_routing;
 mod program;
+pub mod reach;
 pub mod route;
 pub mod shortcut;
 mod sources;

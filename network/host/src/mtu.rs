@@ -1,4 +1,4 @@
-//! The MTU of the host's way to the world.
+//! The link and the MTU of the host's way to the world.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -20,11 +20,25 @@ pub(crate) const METRIC_MTU: u16 = 2;
 
 /// The smaller of the two families'. `None` on a host without a default route.
 pub fn of_default_route() -> Option<u32> {
-    let socket = Socket::route().ok()?;
-    FAR_AWAY.into_iter().filter_map(|address| towards(&socket, address)).min()
+    default_routes().iter().map(|route| route.mtu).min()
 }
 
-fn towards(socket: &Socket, address: IpAddr) -> Option<u32> {
+/// The names of the links that lead to the world.
+pub(crate) fn uplinks() -> Vec<String> {
+    default_routes().into_iter().map(|route| route.link).collect()
+}
+
+struct Route {
+    link: String,
+    mtu: u32,
+}
+
+fn default_routes() -> Vec<Route> {
+    let Ok(socket) = Socket::route() else { return Vec::new() };
+    FAR_AWAY.into_iter().filter_map(|address| towards(&socket, address)).collect()
+}
+
+fn towards(socket: &Socket, address: IpAddr) -> Option<Route> {
     let mut header = [0; 12];
     header[..2]
         .copy_from_slice(&[netlink::family(address), if address.is_ipv4() { 32 } else { 128 }]);
@@ -32,5 +46,6 @@ fn towards(socket: &Socket, address: IpAddr) -> Option<u32> {
     let route = socket.list(request, |all| all.get(header.len()..).map(Vec::from)).ok()?.pop()?;
     let link = Link::at(socket, netlink::number(&route, libc::RTA_OIF)?).ok()?;
     let metrics = netlink::attribute(&route, libc::RTA_METRICS).unwrap_or_default();
-    Some(netlink::number(metrics, METRIC_MTU).unwrap_or(u32::MAX).min(link.mtu))
+    let mtu = netlink::number(metrics, METRIC_MTU).unwrap_or(u32::MAX).min(link.mtu);
+    Some(Route { link: link.name, mtu })
 }

@@ -9,7 +9,7 @@ use base::task::BoxFuture;
 use client::light::Node;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use kube::api::{Api, ListParams};
-use network::{Names, PodSettings};
+use network::{Names, PodSettings, reach};
 
 use crate::config::{Config, Mode};
 use crate::model::{Family, HostAddresses, OtherNodes};
@@ -176,11 +176,14 @@ impl Settings {
         Some(all.filter(|ip| Family::of(*ip) == family && !ip.is_loopback()).collect())
     }
 
-    /// Without root, the bridge's address if it is to have node ports. It is none of the host's then.
-    fn separate_bridge(&self) -> Option<IpAddr> {
-        let cluster = self.embedding.as_ref().filter(|_| network::node_netns::is_separate())?;
-        let bridge = IpAddr::from(network::ipam::gateway(cluster.pod_range));
-        self.config.node_port_ranges.iter().any(|range| range.contains(&bridge)).then_some(bridge)
+    /// Without root, the bridge's addresses that are to have node ports. They are none of the host's then.
+    fn separate_bridge(&self) -> impl Iterator<Item = IpAddr> {
+        let ranges = &self.config.node_port_ranges;
+        let takes_all = reach::address().is_some() && ranges.is_empty();
+        reach::gateways().iter().copied().filter(move |bridge| {
+            network::node_netns::is_separate()
+                && (takes_all || ranges.iter().any(|range| range.contains(bridge)))
+        })
     }
 
     /// The addresses to bind a health check node port to. IPv6's wildcard takes both families.
@@ -207,15 +210,23 @@ pub fn service_table(names: &Names) -> String {
 
 fn node_addresses(config: &Config, node: Option<&Node>) -> Option<Vec<IpAddr>> {
     let is_limited = config.node_ports_on_primary || !config.node_port_ranges.is_empty();
+    let offered = reach::addresses();
     // IPVS has no wildcard address.
-    if !is_limited && config.mode != Mode::Ipvs && config.localhost_node_ports {
+    if !is_limited && offered.is_none() && config.mode != Mode::Ipvs && config.localhost_node_ports
+    {
         return None;
     }
     let mut ranges = config.node_port_ranges.clone();
     if let (true, Some(node)) = (config.node_ports_on_primary, node) {
-        ranges.extend(internal_addresses(node).into_iter().map(IpNet::from));
+        // Without root, the address of a closed cluster's node stands for loopback.
+        let primary = internal_addresses(node).into_iter().chain(reach::address());
+        ranges.extend(primary.map(IpNet::from));
     }
-    let mut all = link::addresses_except(&[ipvs::LINK, userspace::LINK]);
+    let mut all = match offered {
+        None => link::addresses_except(&[ipvs::LINK, userspace::LINK]),
+        Some(offered) if network::node_netns::is_separate() => offered.into_iter().collect(),
+        Some(offered) => offered.iter().chain(reach::gateways()).copied().collect(),
+    };
     all.retain(|ip| !is_limited || ranges.iter().any(|range| range.contains(ip)));
     all.retain(|ip| config.localhost_node_ports || !ip.is_loopback());
     Some(all.into_iter().collect())

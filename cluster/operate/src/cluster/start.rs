@@ -9,8 +9,8 @@ use local::interrupt::Interrupt;
 use local::progress::Progress;
 use local::systemd::logout_note_for;
 use local::{data_dir, files, process};
-use settings::cluster::isolation::{EXPOSURE, exposure};
-use settings::{Record, Values, key};
+use settings::cluster::reach::EXPOSURE;
+use settings::{Record, Values};
 
 use super::flags::saved_form;
 use super::kubeconfig::Current;
@@ -152,10 +152,10 @@ impl Cluster {
         if was_running
             && let Some(note) = lines.iter_mut().find(|line| line.contains(EXPOSURE))
             && let Some(record) = Record::of_directory(&self.local.data_dir)?
-            && record.values.has(key!("isolated"))
+            && record.role == settings::Role::Up
         {
             // The published ports may have changed since the announcement.
-            *note = format!("note: {}", exposure(&record.values));
+            *note = format!("note: {}", record.exposure(&self.local.data_dir));
         }
         let line = |start: &str| lines.iter().find(|line| line.starts_with(start)).cloned();
         Ok(Started {

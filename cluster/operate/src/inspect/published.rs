@@ -15,7 +15,7 @@ use super::report::{Phase, Report};
 /// The TCP ports that the cluster of a data directory has now.
 pub fn read(data_dir: &Path) -> anyhow::Result<Vec<Published>> {
     let Some(mut record) = Record::of_directory(data_dir)? else { return Ok(Vec::new()) };
-    let default: IpAddr = record.values.get(key!("bind-address")).unwrap_or("0.0.0.0").parse()?;
+    let default = record.bind_address();
     let mut all = Vec::new();
     for text in record.values.take(key!("publish")).unwrap_or_default() {
         let port = published_port(&text).map_err(anyhow::Error::msg)?;

@@ -128,5 +128,10 @@ fn node_port_host(report: &Report, path: &Path) -> Option<String> {
     let real = report.nodes.iter().filter(|node| node.ready && !node.simulated);
     let node = real.min_by_key(|node| Some(&node.name) != own.as_ref())?;
     // At the address of a copy's node, its original answers.
-    Some(named(NODE_PORT_ADDRESS).map_or(&node.address, |bridge| &bridge.address).clone())
+    if let Some(bridge) = named(NODE_PORT_ADDRESS) {
+        return Some(bridge.address.clone());
+    }
+    let record = settings::Record::last_written(path).filter(|_| !data_dir::is_isolated(path));
+    let only = record.and_then(|record| record.only_address()).filter(std::net::IpAddr::is_ipv4);
+    Some(only.map_or_else(|| node.address.clone(), |address| address.to_string()))
 }

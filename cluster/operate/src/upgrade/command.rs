@@ -117,6 +117,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The last release whose `up` has served other machines without being asked.
+const LAST_OPEN_RELEASE: &[u64] = &[0, 3, 0];
+
 fn plan_upgrade<'a>(
     upgrade: &Upgrade,
     hosts: &'a Hosts,
@@ -138,6 +141,16 @@ fn plan_upgrade<'a>(
     }
     if reports.iter().any(|host| host.restarts_pods) {
         eprintln!("note: the pods of a `coracle up` cluster restart with it");
+    }
+    for host in &reports {
+        let is_open = |running: &Release| {
+            *running != release && plan::numbers(&running.coracle).as_slice() <= LAST_OPEN_RELEASE
+        };
+        if let Some(exposure) = &host.exposure
+            && host.running.as_ref().is_some_and(is_open)
+        {
+            eprintln!("note: after the upgrade, {exposure}");
+        }
     }
     let running = reports.iter().filter_map(|host| host.running.as_ref());
     if let Some(note) = way_back::note(running, &release.coracle) {

@@ -131,6 +131,7 @@ mod tests {
             saved: Some(release("0.8.0")),
             has_store: true,
             restarts_pods: false,
+            exposure: None,
             dropped_flags: Vec::new(),
             unchecked: None,
             peers: (role == Role::Server).then(|| peers::Peers {

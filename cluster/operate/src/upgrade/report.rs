@@ -95,6 +95,8 @@ pub struct Report {
     /// True for `coracle up`, whose pods end with it.
     #[serde(default)]
     pub restarts_pods: bool,
+    /// For a cluster of `up` that is to stay at one address: what other machines will reach, and how to open it.
+    pub exposure: Option<String>,
     /// All servers of the cluster, as a server sees them.
     pub servers: Vec<Server>,
     /// The present servers, for a command that replaces the store.
@@ -123,6 +125,7 @@ impl Report {
         ensure!(data_dir::running(path).is_some(), "no server is ready in {}", path.display());
         Ok(Self {
             restarts_pods: record.role == settings::Role::Up,
+            exposure: exposure(&record, path),
             node: data_dir::server_name(path)
                 .unwrap_or_else(|| local::node_name::node_name_of(path)),
             role: Role::Server,
@@ -169,6 +172,14 @@ impl Report {
             ..before
         })
     }
+}
+
+fn exposure(record: &settings::Record, path: &Path) -> Option<String> {
+    let address = record.only_address().filter(|_| !data_dir::is_isolated(path))?;
+    Some(format!(
+        "all ports of the cluster, node ports and host ports too, are open only at {address}; {}",
+        record.opening_advice(path)
+    ))
 }
 
 pub fn running_process(path: &Path) -> anyhow::Result<u32> {

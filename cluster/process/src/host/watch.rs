@@ -31,7 +31,12 @@ pub enum Addressing {
 
 /// Watches for as long as there is a receiver. Needs a tokio runtime.
 pub fn start(address: IpAddr, addressing: Addressing) -> HostWatch {
-    let (sender, receiver) = watch::channel(HostState { address, time_jumps: 0 });
+    follow(watch::Sender::new(HostState { address, time_jumps: 0 }), addressing)
+}
+
+/// As [`start`], for a caller that sets the address too.
+pub fn follow(sender: watch::Sender<HostState>, addressing: Addressing) -> HostWatch {
+    let receiver = sender.subscribe();
     base::task::spawn(run(sender, addressing));
     receiver
 }

@@ -1,14 +1,24 @@
 //! The words in which a start tells what other machines can reach.
 
-use std::net::IpAddr;
+use std::path::Path;
 
-use network::{forwarding, node_netns};
+use network::{forwarding, node_netns, reach};
+use settings::Role;
+use settings::cluster::Settings;
 
-/// The note of `up` and of a server, whose API listens on `address`. `workloads` is the result of
-/// [`workloads`] if a node runs containers.
-pub fn note(address: IpAddr, workloads: Option<&str>) -> String {
+/// The note of `up` and of a server.
+pub fn note(options: &Settings, data_dir: &Path, runs_containers: bool) -> String {
     const HINT: &str = "--bind-address 127.0.0.1 closes the API";
-    match (address.is_loopback(), workloads) {
+    let has_routes_to_pods = runs_containers && !node_netns::is_separate();
+    if reach::is_closed() && has_routes_to_pods && !reach::is_guarded() {
+        return "other machines reach the pods by a route, because this kernel lacks nf_tables"
+            .to_owned();
+    }
+    if options.record.role == Role::Up {
+        return options.record.exposure(data_dir);
+    }
+    let address = options.bind_address();
+    match (address.is_loopback(), runs_containers.then(workloads)) {
         (true, None) => format!("other machines do not reach the API, which listens on {address}"),
         (true, Some(open)) => format!("other machines reach {open}, but not the API"),
         (false, None) => format!("other machines reach the cluster's ports; {HINT}"),

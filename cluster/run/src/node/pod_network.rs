@@ -12,7 +12,7 @@ use controller_manager::PodRanges;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use network::cidr::{clashes, overlaps};
 use network::needed::{self, Needed};
-use network::{Names, forwarding, ipv6, node_netns};
+use network::{Names, forwarding, ipv6, node_netns, reach};
 use run_process::host::lock::HostLock;
 use run_process::stop::Grace;
 use settings::node::network::{AssignedRanges, NetworkOptions, Takeover};
@@ -157,6 +157,21 @@ impl PodNetwork {
         {
             release(&chosen.names()).await;
             return Err(error).context("a dual-stack cluster needs IPv6 on this host");
+        }
+        let gateways = [network::ipam::gateway(pod_cidr).into()].into_iter();
+        let ipv6_gateway =
+            ipv6.filter(|_| !uses_cni).map(|ranges| ipv6::gateway(ranges.node).into());
+        let pods = reach::Pods {
+            names: chosen.names(),
+            ranges: chosen.ranges().iter().collect(),
+            gateways: gateways.chain(ipv6_gateway).collect(),
+            uses_cni,
+        };
+        if let Err(error) = reach::attach(pods) {
+            release(&chosen.names()).await;
+            return Err(error).context(
+                "cannot keep other machines from the pods; --bind-address 0.0.0.0 does without that",
+            );
         }
         network::transparent::reserve(cluster_cidr);
         if node_netns::is_separate() {

@@ -37,6 +37,8 @@ pub struct Exposure {
     address: IpAddr,
     host: HostWatch,
     admitted: Arc<[IpNet]>,
+    /// True in a closed cluster whose pods are admitted, and need a way to loopback.
+    opens_to_pods: bool,
 }
 
 /// The listeners of one port.
@@ -62,13 +64,15 @@ impl Exposure {
             admitted.extend(network.ipv6.map(|ranges| IpNet::from(ranges.node)));
         }
         let address = if is_closed { Ipv4Addr::LOCALHOST.into() } else { address };
-        Self { address, host: host.clone(), admitted: admitted.into() }
+        let opens_to_pods = !is_closed && network::reach::is_closed();
+        Self { address, host: host.clone(), admitted: admitted.into(), opens_to_pods }
     }
 
     /// For a port whose address the user has chosen, and which answers all who reach it.
     pub fn open_at(&self, address: IpAddr) -> Self {
         let all = [IpNet::V4(Default::default()), IpNet::V6(Default::default())];
-        Self { address, host: self.host.clone(), admitted: Vec::from(all).into() }
+        let admitted = Vec::from(all).into();
+        Self { address, host: self.host.clone(), admitted, opens_to_pods: false }
     }
 
     pub fn admits(&self, client: IpAddr) -> bool {
@@ -99,6 +103,9 @@ impl Exposure {
         if !self.address.is_unspecified() && !self.address.is_loopback() {
             // For `localhost` and port forwarding, unless another cluster has it.
             listeners.extend(TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.ok());
+        }
+        if self.opens_to_pods {
+            listeners.extend(network::reach::open_to_pods(SocketAddr::new(self.address, port))?);
         }
         Ok(Bound { port, listeners })
     }

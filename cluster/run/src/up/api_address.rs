@@ -24,8 +24,11 @@ pub fn follow(stage: &Stage, cluster: &ControlPlane, runtime_dir: &Path, events:
                 // Loopback is no endpoint, and the bridge is there without any network.
                 let endpoint = bridge.filter(|_| new.is_loopback()).unwrap_or(new);
                 apiserver.advertise(SocketAddr::new(endpoint, port));
-                let message = format!("the node's address has changed from {current} to {new}");
-                events.event_about(node.clone(), EventType::Normal, "AddressChanged", message);
+                // The node of a closed cluster gets its bridge's address during its first start.
+                if !current.is_loopback() || Some(new) != bridge {
+                    let message = format!("the node's address has changed from {current} to {new}");
+                    events.event_about(node.clone(), EventType::Normal, "AddressChanged", message);
+                }
                 current = new;
             }
         })

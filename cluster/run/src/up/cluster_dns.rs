@@ -53,7 +53,9 @@ pub async fn plan(
     };
     // The cluster's readiness does not wait for the Service.
     let publication = Some((publication, cluster.ready.clone()));
-    let placement = if options.has_dns_at_node() {
+    let placement = if options.has_dns_at_node() && network::reach::is_closed() {
+        Placement::Moved
+    } else if options.has_dns_at_node() {
         Placement::Open
     } else {
         dns_service::placement(&options.network)

@@ -28,6 +28,7 @@ use super::built_in_workloads;
 use super::cluster_store::{self, ClusterStore};
 use super::directory::DataDir;
 use super::listeners::EtcdListeners;
+use super::node_address::NodeAddress;
 use super::part_ports::Component;
 use super::rotation::PkiStatus;
 use super::tls::Tls;
@@ -40,7 +41,7 @@ use crate::assembly;
 pub struct Sockets {
     /// Address at which other hosts reach this one.
     pub node_address: IpAddr,
-    pub host: HostWatch,
+    pub(super) address: NodeAddress,
     pub port: u16,
     /// `None` for a server, which opens and closes the port itself.
     pub apiserver: Option<TcpListener>,
@@ -61,6 +62,7 @@ pub struct ControlPlane {
     /// The node's address at the start; `host` has the present one.
     pub node_address: IpAddr,
     pub host: HostWatch,
+    pub(super) address: NodeAddress,
     /// Port of the API on that address.
     pub port: u16,
     /// Address of the Service `kube-dns`, unless `--cluster-dns` chooses another.
@@ -88,7 +90,7 @@ impl ControlPlane {
         tls: &Tls,
         pki: PkiStatus,
     ) -> anyhow::Result<Self> {
-        let Sockets { node_address, host, port, apiserver: listener, insecure, etcd, controls } =
+        let Sockets { node_address, address, port, apiserver: listener, insecure, etcd, controls } =
             sockets;
         // The command `up` has told its user already.
         if options.host.is_server
@@ -195,7 +197,8 @@ impl ControlPlane {
             name: options.host.name.clone(),
             connector,
             node_address,
-            host,
+            host: address.host.clone(),
+            address,
             port,
             dns_address: options.service_ranges.dns_address(),
             ready,

@@ -68,8 +68,9 @@ impl IngressPorts {
         );
         let is_in_the_way = |port: &Port| {
             port.inherited(legacy).is_some_and(|(_, held)| {
-                held != port.wanted(all)
-                    && ports.iter().any(|one| one.wanted(all).port() == held.port())
+                held.ip() != all.bind_address()
+                    || held != port.wanted(all)
+                        && ports.iter().any(|one| one.wanted(all).port() == held.port())
             })
         };
         // A socket that was for another purpose, such as a former --gateway-port.
@@ -122,7 +123,7 @@ impl IngressPorts {
 
 impl Port {
     fn wanted(&self, all: &Settings) -> SocketAddr {
-        SocketAddr::new(all.bind_address, self.given.map_or(self.usual, NonZeroU16::get))
+        SocketAddr::new(all.bind_address(), self.given.map_or(self.usual, NonZeroU16::get))
     }
 
     fn flag(&self) -> String {
@@ -151,7 +152,7 @@ impl Port {
         last: Option<u16>,
         notes: &mut Vec<String>,
     ) -> anyhow::Result<Socket> {
-        let address = all.bind_address;
+        let address = all.bind_address();
         let is_own = |(_, held): &Socket| {
             held.ip() == address && ![self.usual, self.other].contains(&held.port())
         };
@@ -233,12 +234,12 @@ async fn listen_at_any(all: &Settings, preferred: &[Option<u16>]) -> std::io::Re
     for candidate in preferred {
         if let Some(port) = *candidate
             && !named.contains(&port)
-            && let Ok(socket) = listen(all.bind_address, port).await
+            && let Ok(socket) = listen(all.bind_address(), port).await
         {
             return Ok(socket);
         }
     }
-    listen(all.bind_address, 0).await
+    listen(all.bind_address(), 0).await
 }
 
 /// A hint at the running cluster that has the port, or at the stopped nodes that may have it.

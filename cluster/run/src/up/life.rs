@@ -16,7 +16,6 @@ use run_process::faults::{Faults, READ_ONLY, Reporter};
 use run_process::host::runtime;
 use run_process::host::signals::{Signals, StoppedAtOnce};
 use run_process::host::sudo_user::KubeconfigCopy;
-use run_process::host::watch::{self, Addressing};
 use run_process::inside;
 use run_process::stop::{PodFate, Stopper};
 use run_process::supervisor::{Stage, Supervisor};
@@ -29,6 +28,7 @@ use super::copy_ports::CopyPorts;
 use super::directory::DataDir;
 use super::listeners::{Listeners, Urls};
 use super::maintenance::Maintenance;
+use super::node_address::NodeAddress;
 use super::nodes::Nodes;
 use super::part_ports::PartPorts;
 use super::pki::Pki;
@@ -165,8 +165,8 @@ impl Life<'_> {
             supervisor.stage(),
         )?;
         copy.record(data_dir.path());
-        let node_address = options.node_address();
-        let host = watch::start(node_address, addressing(options));
+        let address = NodeAddress::start(options, &data_dir.runtime());
+        let node_address = address.get();
         let url = inside::api_url().unwrap_or_else(|| listeners.urls.apiserver.clone());
         let pki = Pki::config(options, data_dir, node_address, url);
         let store_pages =
@@ -181,11 +181,14 @@ impl Life<'_> {
         let claimed = relocation::claim_volumes(&put_off, options, data_dir, &store).await?;
 
         let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
-        let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd, controls };
+        let sockets = Sockets { node_address, address, port, apiserver, insecure, etcd, controls };
         let cluster =
             ControlPlane::start(supervisor, options, data_dir, sockets, store, &tls, status)
                 .await?;
 
+        if let Some(only) = options.only_address() {
+            network::reach::limit(only, options.service_ranges.get().iter().collect());
+        }
         let options = &signals.or_stop(role.node_options(&cluster)).await?;
         signals.or_stop(preload.load_archives().map(anyhow::Ok)).await?;
         let of_nodes = registry.node_options(options);
@@ -201,17 +204,17 @@ impl Life<'_> {
         notes.extend(maintenance.examine_host(options, data_dir, &nodes));
         signals.or_stop(role.serve(options, &cluster, &nodes, &tls, &maintenance.stage)).await?;
         if let Some(port) = copy.loopback_api_port(options) {
-            let api = std::net::SocketAddr::new(options.bind_address, cluster.port);
+            let api = std::net::SocketAddr::new(options.bind_address(), cluster.port);
             loopback_api::start_on_server(&maintenance.stage, port, api, cluster.admin());
         }
         let exposure = Exposure::new(
             &options.metrics,
-            options.bind_address,
+            options.bind_address(),
             &cluster.host,
             &data_dir.runtime(),
         );
         let store_exposure = if options.expose_store_metrics {
-            exposure.open_at(options.bind_address)
+            exposure.open_at(options.bind_address())
         } else {
             exposure.clone()
         };
@@ -294,8 +297,9 @@ impl Life<'_> {
             reserve::refill(data_dir.path());
         }
         notes.extend(cluster.store.is_read_only().then(|| READ_ONLY.to_owned()));
-        let exposed = nodes.run_containers().then(exposure::workloads);
-        notes.extend((!inside::is_inside()).then(|| exposure::note(options.bind_address, exposed)));
+        if !inside::is_inside() {
+            notes.push(exposure::note(options, data_dir.path(), nodes.run_containers()));
+        }
         notes.extend(options.hardened_note());
         signals.or_stop(role.ready()).await?;
         let announcement = Announcement {
@@ -381,15 +385,5 @@ impl Life<'_> {
 
     fn is_temporary(&self) -> bool {
         self.options.ephemeral || self.options.memory
-    }
-}
-
-pub fn addressing(options: &Settings) -> Addressing {
-    if options.advertise_address.is_some() || !options.bind_address.is_unspecified() {
-        Addressing::Fixed
-    } else if options.host.is_server {
-        Addressing::WithOthers
-    } else {
-        Addressing::Alone
     }
 }

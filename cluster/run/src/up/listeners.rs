@@ -56,7 +56,7 @@ struct Port {
 
 impl Listeners {
     pub async fn bind(options: &Settings, copy: &CopyPorts) -> anyhow::Result<Self> {
-        let ip = options.bind_address;
+        let ip = options.bind_address();
         let record = &options.record;
         // A server's settings have the usual ports also without a flag.
         let is_given = |name: Key| record.role != Role::Server || record.values.has(name);

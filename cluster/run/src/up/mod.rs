@@ -30,6 +30,7 @@ pub mod listeners;
 mod machine_ports;
 mod maintenance;
 mod new_ports;
+mod node_address;
 pub mod node_trust;
 pub mod nodes;
 mod overlay;

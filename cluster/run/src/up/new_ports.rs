@@ -18,7 +18,7 @@ use crate::node::kubelet_ports::HEALTH_PORT;
 pub(super) fn check(next: &Settings, present: &Settings, data_dir: &Path) -> anyhow::Result<()> {
     let mut held = listed_ports(data_dir);
     held.extend(named(present).iter().map(|(_, address)| address.port()));
-    let any_port = (key!("bind-address"), SocketAddr::new(next.machine_bind_address(), 0));
+    let any_port = (key!("bind-address"), SocketAddr::new(next.bind_address(), 0));
     for (key, address) in std::iter::once(any_port).chain(named(next)) {
         let is_held = address.port() != 0 && held.contains(&address.port());
         // Without root, a low port may be served in another way, so only these two errors are certain.
@@ -37,7 +37,7 @@ pub(super) fn check(next: &Settings, present: &Settings, data_dir: &Path) -> any
 
 /// The TCP ports of this machine that the settings name.
 fn named(options: &Settings) -> Vec<(Key<'_>, SocketAddr)> {
-    let address = options.machine_bind_address();
+    let address = options.bind_address();
     let mut given = Vec::new();
     for (key, _, items) in options.record.values.entries() {
         let address = match key.address() {

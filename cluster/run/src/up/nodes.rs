@@ -81,6 +81,7 @@ impl Nodes {
         let ports = PublishedPorts::check(options, !copy.confines_node_ports(options)).await?;
         let roster = Roster::read(data_dir.path())?;
         let mut plans = plan(options, copy, data_dir, cluster).await?;
+        cluster.address.settle();
         let mut keeper = None;
         if let [first] = &mut plans[..]
             && let Some(runtime) = first.built_in.clone()
@@ -267,7 +268,14 @@ impl Nodes {
         }
         if let Some(plan) = plans.first() {
             let nodes = kubelet_lite::Nodes::new(handles);
-            let listeners = with_ipv6(listener, &plan.pod_cidr)?.into_iter();
+            let address = listener.local_addr()?;
+            let mut for_pods = Vec::new();
+            if plan.is_real && network::reach::is_closed() {
+                apiserver::dial_kubelet_at(&plan.name, address.ip());
+                for_pods = network::reach::open_to_pods(address)
+                    .context("cannot open the kubelet's port to the pods")?;
+            }
+            let listeners = with_ipv6(listener, &plan.pod_cidr)?.into_iter().chain(for_pods);
             self.server.vital("kubelet-listener", |stop| {
                 let servers = join_all(listeners.map(|listener| {
                     KubeletServer::serve(listener, tls.kubelet.clone(), nodes.clone(), stop.clone())

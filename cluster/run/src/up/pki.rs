@@ -33,7 +33,7 @@ impl Pki {
             pki: data_dir.pki(),
             host: HostNames {
                 node_name: options.host.name.clone(),
-                addresses: vec![options.bind_address, node_address],
+                addresses: vec![options.bind_address(), node_address],
                 service_address: Some(options.service_ranges.get().first()),
             },
             settings: settings(options),

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use local::exit::Usage;
-use network::node_netns;
+use network::egress::OwnPort;
+use network::{Protocol, node_netns, reach};
 use objects::Identity;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, load_balancer, unserved};
@@ -19,7 +20,6 @@ use settings::cluster::Settings;
 use settings::cluster::kept_ranges::RangeOption;
 use settings::cluster::services::ServiceOptions;
 use settings::k3s_host::K3sServer;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
@@ -42,6 +42,8 @@ pub struct Services {
     ranges: RangeOption,
     bind_address: IpAddr,
     ingress: Option<IngressPorts>,
+    /// Without root, the ways of a closed cluster's pods to those ports.
+    relayed_ports: Vec<OwnPort>,
     acme: Option<proxy::https::acme::Settings>,
     /// With `--load-balancer-on-nodes`, the ports that no Service gets.
     reserved: Option<load_balancer::Reserved>,
@@ -76,7 +78,7 @@ impl Services {
         all.check_services()?;
         check_privileges(all)?;
         let mut options = all.services.clone();
-        let bind_address = all.bind_address;
+        let bind_address = all.bind_address();
         let mut legacy = Legacy::find(runtime_dir).await;
         let mut ingress = match options.has_edge() {
             false => None,
@@ -117,6 +119,7 @@ impl Services {
             ranges: all.service_ranges.clone(),
             bind_address,
             ingress,
+            relayed_ports: Vec::new(),
             acme,
             runtime_dir: runtime_dir.to_owned(),
             legacy,
@@ -160,17 +163,23 @@ impl Services {
                 "this copy has its node ports and host ports only at {bridge}; --publish leads ports of the machine there"
             ));
         }
-        let is_on_bridge = cluster.node_address.is_loopback() || node_netns::is_separate();
-        if is_on_bridge && !self.options.no_proxy {
-            let api = SocketAddr::from((network::ipam::gateway(embedding.pod_range), cluster.port));
-            embedding.api = Some(api);
-            // Otherwise a listener covers the bridge already.
-            if self.bind_address.is_loopback() && !node_netns::is_separate() {
-                match TcpListener::bind(api).await {
-                    Ok(listener) => cluster.serve_on(listener, tls),
-                    Err(error) => tracing::warn!(%error, "pods cannot reach the API at {api}"),
-                }
+        let bridge = SocketAddr::from((network::ipam::gateway(embedding.pod_range), cluster.port));
+        let is_on_loopback = self.bind_address.is_loopback();
+        let is_on_bridge =
+            is_on_loopback || cluster.node_address.is_loopback() || node_netns::is_separate();
+        embedding.api =
+            (is_on_bridge && !self.options.no_proxy).then_some(bridge).or(embedding.api);
+        // Otherwise a listener covers the bridge already.
+        if is_on_loopback {
+            match reach::open_to_pods(SocketAddr::new(self.bind_address, cluster.port)) {
+                Ok(listeners) => listeners.into_iter().for_each(|own| cluster.serve_on(own, tls)),
+                Err(error) => tracing::warn!(%error, "pods cannot reach the API at {bridge}"),
             }
+        }
+        // With root, the data plane opens its own sockets for the pods.
+        for port in self.ingress.iter().flat_map(|ports| &ports.numbers) {
+            let socket = SocketAddr::new(self.bind_address, port.bound);
+            self.relayed_ports.extend(OwnPort::open(Protocol::Tcp, socket));
         }
         self.embedding = Some(embedding);
     }
@@ -183,9 +192,6 @@ impl Services {
             .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let Some(embedding) = self.embedding.clone() else {
             run_data_plane::end(&self.runtime_dir).await;
-            if listeners.is_some() || pool.is_some() {
-                tracing::warn!("simulated pods get no Ingresses, Gateways or load balancers");
-            }
             if self.has_nodes {
                 let notices = Notices::start(client, &cluster.name, self.tasks.token());
                 self.tasks.job("unserved", (controller, notices), |(client, notices), stop| {
@@ -275,7 +281,7 @@ impl Services {
                 gateway_classes: self.options.gateway_class.clone(),
                 node: cluster.name.clone(),
                 address: ports.address,
-                server_address: cluster.node_address,
+                server_address: cluster.address.get(),
                 bridge_address: network::ipam::gateway(embedding.pod_range),
                 ports: ports.numbers,
                 has_pool: announces,

@@ -257,7 +257,7 @@ impl Server<'_> {
         membership: Membership,
         join_refusal: Option<String>,
     ) -> anyhow::Result<()> {
-        let address = SocketAddr::new(self.options.bind_address, cluster.port);
+        let address = SocketAddr::new(self.options.bind_address(), cluster.port);
         let socket = TcpListener::bind(address)
             .await
             .with_context(|| format!("cannot listen on {address}"))?;

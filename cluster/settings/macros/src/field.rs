@@ -122,6 +122,7 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
         quote!(None)
     };
     let is_node_path = setting.take("node_path").unwrap_or(quote!(false));
+    let is_for_other_hosts = setting.take("for_other_hosts").unwrap_or(quote!(false));
     let adds_to_file = setting.take("adds_to_file").unwrap_or(quote!(false));
     let agent_name = setting.take("agent_name").map_or(quote!(None), |name| quote!(Some(#name)));
     let file = setting
@@ -144,6 +145,7 @@ fn properties(field: &Field, mut setting: Attributes) -> syn::Result<TokenStream
         effect: declaration::Effect::#effect,
         protection: #protection,
         is_node_path: #is_node_path,
+        is_for_other_hosts: #is_for_other_hosts,
         adds_to_file: #adds_to_file,
         agent_name: #agent_name,
         file: #file,

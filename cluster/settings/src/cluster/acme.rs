@@ -11,7 +11,7 @@ use crate::kinds::Input;
 pub struct AcmeOptions {
     /// Get and renew certificates for Ingresses and Gateways from Let's Encrypt, with this contact; accepts its terms
     #[arg(long, value_name = "EMAIL", requires = "edge", value_parser = parse_email)]
-    #[setting(scope = FirstNode, file = One("addons.acme"), ignored_in_tests)]
+    #[setting(scope = FirstNode, file = One("addons.acme"), for_other_hosts, ignored_in_tests)]
     pub acme: Option<String>,
     /// Directory of another ACME authority, or `staging` for Let's Encrypt's test service
     #[arg(long, value_name = "URL", requires = "acme", value_parser = parse_directory)]

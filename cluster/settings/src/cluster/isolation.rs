@@ -1,25 +1,17 @@
 //! The flags of isolated nodes.
 
-use std::net::IpAddr;
-
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
 use super::Settings;
-use super::node_flags::published_port;
 use crate::declaration::Declared;
-use crate::{Values, key};
-
-/// The start of the note that [`exposure`] returns.
-pub const EXPOSURE: &str = "other machines reach";
 
 #[derive(Clone, Debug, Declared)]
 #[setting(scope = Machine, topic = Nodes, effect = Lasting)]
 pub struct IsolationOptions {
     /// Give each node its own network, host name and files, as kind does
     ///
-    /// Only the API, the Ingress, --publish and --mount lead out, and --bind-address defaults to 127.0.0.1. It
-    /// cannot be changed after the cluster's first start.
+    /// Only the API, the Ingress, --publish and --mount lead out. It cannot be changed after the cluster's first start.
     #[arg(long)]
     #[setting(common(Up))]
     pub isolated: bool,
@@ -78,28 +70,6 @@ impl Settings {
     }
 }
 
-/// The note on what other machines reach of an isolated cluster with these settings.
-pub fn exposure(values: &Values) -> String {
-    let is_loopback = |text: &str| text.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    let is_open = !values.get(key!("bind-address")).is_none_or(is_loopback);
-    let mut open = Vec::new();
-    if is_open {
-        open.push("the API".to_owned());
-        open.extend(values.has(key!("ingress")).then(|| "the Ingress".to_owned()));
-        open.extend(values.has(key!("gateway")).then(|| "the Gateways".to_owned()));
-    }
-    let published = values.clone().take(key!("publish")).unwrap_or_default();
-    for port in published.iter().flat_map(|text| published_port(text)) {
-        if port.address.map_or(is_open, |own| !own.is_loopback()) {
-            open.push(format!("port {}", port.host_port));
-        }
-    }
-    if open.is_empty() {
-        return format!("{EXPOSURE} nothing of the cluster");
-    }
-    format!("{EXPOSURE} {}", open.join(", "))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -108,19 +78,6 @@ mod tests {
         let options: Settings = crate::flags::parse(&Vec::from_iter(line.split(' ')))?;
         options.check().map_err(|usage| usage.0)?;
         Ok(options.is_isolated())
-    }
-
-    #[test]
-    fn the_note_names_what_is_not_on_loopback() {
-        for (line, expected) in [
-            ("--ingress --publish=1:2", "nothing of the cluster"),
-            ("--publish=1:2 --publish=0.0.0.0:3:4", "port 3"),
-            ("--bind-address=0.0.0.0 --ingress --publish=127.0.0.1:1:2", "the API, the Ingress"),
-        ] {
-            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            let values = Values::read(&crate::Role::Up.command(), &words, "/".as_ref());
-            assert_eq!(exposure(&values.expect(line)), format!("{EXPOSURE} {expected}"));
-        }
     }
 
     #[test]

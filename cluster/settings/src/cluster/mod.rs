@@ -20,6 +20,8 @@ mod parts;
 #[cfg(feature = "node")]
 pub mod preload;
 #[cfg(feature = "node")]
+pub mod reach;
+#[cfg(feature = "node")]
 pub mod registry;
 #[cfg(feature = "node")]
 pub mod service_ranges;

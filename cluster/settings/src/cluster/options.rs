@@ -35,11 +35,13 @@ pub struct Settings {
     #[setting(scope = Machine, topic = Cluster, common(Up, Server), effect = Lasting)]
     #[setting(ignored_in_tests, no_export_flag)]
     pub data_dir: Option<Directory>,
-    /// Number of nodes. With more than one, pods are simulated unless you give --isolated or --runtime containers
+    /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
     #[setting(scope = Machine, topic = Nodes, common(Up))]
     pub nodes: u32,
     /// Container runtime; `hollow`, or `simulated`, reports pods as running without running anything, `none` starts no node
+    ///
+    /// `auto` runs containers, except in a cluster that has only simulated its pods.
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     #[arg(value_parser = crate::flags::runtime)]
     #[setting(scope = EachNode, topic = Runtime, common(Up, Server), value_aliases("simulated"))]
@@ -52,7 +54,7 @@ pub struct Settings {
     /// Address at which other hosts reach this one [default: --bind-address, or that of the default route]
     #[arg(long, visible_alias = "node-ip", value_name = "IP", value_parser = crate::flags::unicast)]
     #[setting(scope = EachNode, topic = Listeners, common(Server))]
-    #[setting(ignored_in_tests, no_export_flag)]
+    #[setting(for_other_hosts, ignored_in_tests, no_export_flag)]
     pub advertise_address: Option<IpAddr>,
     #[command(flatten)]
     pub isolation: super::isolation::IsolationOptions,
@@ -62,12 +64,14 @@ pub struct Settings {
     pub containers: crate::node::runtime::RuntimeOptions,
     #[command(flatten)]
     pub network: crate::node::network::NetworkOptions,
-    /// Address to listen on
-    #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
+    /// Address of the API and of all other ports; 0.0.0.0 opens them to other machines [default: 127.0.0.1]
+    ///
+    /// A flag that has no use but for other machines, such as --acme or --load-balancer-pool, makes 0.0.0.0 the default.
+    #[arg(long, value_name = "IP")]
     #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
     #[setting(file = One("networking.bindAddress"), ignored_in_tests)]
     #[setting(protects_unless("0.0.0.0", "::"))]
-    pub bind_address: IpAddr,
+    pub bind_address: Option<IpAddr>,
     /// Port of the Kubernetes API, 0 for a free one [default: 6443, or a free one if it is in use]
     #[arg(long, value_name = "P")]
     #[setting(scope = Machine, topic = Listeners, common(Up, Server))]
@@ -165,7 +169,7 @@ pub struct Settings {
     pub quota_backend_bytes: Option<i64>,
     /// Let any host read the store's metrics without credentials
     #[arg(long)]
-    #[setting(scope = EachNode, topic = Listeners, ignored_in_tests)]
+    #[setting(scope = EachNode, topic = Listeners, for_other_hosts, ignored_in_tests)]
     pub expose_store_metrics: bool,
     /// Port of a real node's /healthz on loopback, 0 for none [default: 10248 on the host's own node, if free]
     #[arg(long, value_name = "P")]
@@ -228,9 +232,8 @@ impl Settings {
     /// True if the flags rule out real containers.
     pub fn is_simulated(&self) -> bool {
         match self.containers.kind(self.runtime) {
-            RuntimeKind::Auto => self.nodes > 1 && !self.is_isolated(),
             RuntimeKind::Hollow | RuntimeKind::None => true,
-            RuntimeKind::Containers | RuntimeKind::Cri => false,
+            RuntimeKind::Auto | RuntimeKind::Containers | RuntimeKind::Cri => false,
         }
     }
 
@@ -262,7 +265,7 @@ impl Settings {
     /// Address at which other hosts reach this one.
     pub fn node_address(&self) -> IpAddr {
         self.advertise_address
-            .unwrap_or_else(|| local::address::advertised_address(self.bind_address))
+            .unwrap_or_else(|| local::address::advertised_address(self.bind_address()))
     }
 
     /// Adds what the host and the data directory decide at each start.
@@ -271,7 +274,7 @@ impl Settings {
         self.network.follow_watched_directory();
         self.tls_san.extend(crate::moved::Moved::recall(data_dir)?.names);
         if self.advertise_address.is_none()
-            && self.bind_address.is_unspecified()
+            && self.bind_address().is_unspecified()
             && !self.is_isolated()
         {
             self.advertise_address = self.network.interface_address()?;
@@ -326,15 +329,6 @@ impl Settings {
             }
         }
         Ok(())
-    }
-
-    /// The address at which this machine's ports open. An isolated cluster is the machine's alone by default.
-    pub fn machine_bind_address(&self) -> IpAddr {
-        if self.is_isolated() && !self.record.values.has(key!("bind-address")) {
-            std::net::Ipv4Addr::LOCALHOST.into()
-        } else {
-            self.bind_address
-        }
     }
 
     fn check_nodes(&self) -> Result<(), Usage> {
@@ -429,9 +423,9 @@ mod tests {
         assert_eq!(refusal(&["--nodes", "32", "--runtime", "containers"]), None);
         assert_eq!(refusal(&["--secure-port", "0", "--client-port", "0"]), None);
         for (arguments, flag) in [
-            (&["--nodes", "33", "--runtime", "containers"][..], "at most 32"),
+            (&["--nodes", "33"][..], "at most 32"),
             (&["--nodes", "2", "--runtime", "containers", "--cni-conf-dir"], "--cni-conf-dir"),
-            (&["--nodes", "2", "--publish", "8080:80"], "--runtime containers"),
+            (&["--runtime", "hollow", "--publish", "8080:80"], "--runtime containers"),
             (&["--runtime", "none", "--node-label", "a=b"], "--node-label"),
             (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),
             (&["--cluster-cidr", "10.0.0.0/8"], "overlaps"),

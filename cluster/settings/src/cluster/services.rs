@@ -30,7 +30,7 @@ pub struct ServiceOptions {
     /// separated by commas
     #[arg(long, value_name = "RANGES")]
     #[setting(scope = EachNode, file = One("addons.loadBalancerPool"), ignored_in_tests)]
-    #[setting(address = Announced)]
+    #[setting(address = Announced, for_other_hosts)]
     pub load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve LoadBalancer Services at the nodes' own addresses, as k3s does
     #[arg(long, conflicts_with = "load_balancer_pool")]
@@ -40,7 +40,7 @@ pub struct ServiceOptions {
     /// With --load-balancer-on-nodes, serve Services at all other addresses of the hosts too, also at public ones
     #[arg(long)]
     #[setting(scope = EachNode, ignored_in_tests)]
-    #[setting(address = Port)]
+    #[setting(address = Port, for_other_hosts)]
     pub load_balancer_on_all_addresses: bool,
     /// Serve Ingress objects
     #[arg(long, group = "edge")]

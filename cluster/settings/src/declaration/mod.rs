@@ -19,6 +19,7 @@
 //! | `protects` | it is a protection, which `up` keeps until the user names it |
 //! | `protects_unless(…)` | the same, except with one of these values |
 //! | `address` | the kind of [`Address`] at which it has clients find the cluster, and which a copy does not inherit |
+//! | `for_other_hosts` | it has no use but for other hosts, so with it `up` listens on all addresses by default |
 //! | `value_type` | the [`ValueType`] in the schema, if the field's type suggests another |
 //! | `value_aliases(…)` | the words that it takes beside those in its `value_name`, for the schema |
 //! | `opposite` | the switch that `=false` turns on, if leaving this one out does not mean "no" |

@@ -20,6 +20,7 @@ pub struct Declaration {
     pub(crate) effect: Effect,
     pub(crate) protection: Option<Protection>,
     pub(crate) address: Option<Address>,
+    pub(crate) is_for_other_hosts: bool,
     pub(crate) adds_to_file: bool,
     pub(crate) agent_name: Option<&'static str>,
     pub(crate) file: Option<FileField>,

@@ -4,12 +4,13 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use http_server::budget::{Purpose, Room, Slot};
-use network::{HostPort, PodPorts, Protocol, node_netns, transparent};
+use network::egress::OwnPort;
+use network::{HostPort, PodPorts, Protocol, node_netns, reach, transparent};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 
@@ -24,7 +25,10 @@ pub(crate) struct PortProxy(Mutex<HashMap<String, Vec<Forward>>>);
 
 /// Accepts connections to one port until it is dropped, which ends them.
 #[derive(Debug)]
-struct Forward(AbortHandle);
+struct Forward {
+    accepting: AbortHandle,
+    _for_pods: Option<OwnPort>,
+}
 
 impl PortProxy {
     /// On failure none is open.
@@ -36,12 +40,21 @@ impl PortProxy {
     ) -> Result<(), String> {
         let mut forwards = vec![];
         for port in &ports.ports {
-            let listener =
-                listen(port).await.map_err(|reason| format!("hostPort {port}: {reason}"))?;
-            let room = Room::new(Purpose::Services, 2, CONNECTIONS).for_tenant(namespace.into());
-            let accepting =
-                base::task::spawn(accept(listener, room, ports.address, port.container_port));
-            forwards.push(Forward(accepting.abort_handle()));
+            for address in addresses(port.host_ip, reach::addresses()) {
+                let listener = listen(port, address).await;
+                let listener = listener.map_err(|reason| format!("hostPort {port}: {reason}"))?;
+                let room =
+                    Room::new(Purpose::Services, 2, CONNECTIONS).for_tenant(namespace.into());
+                let accepting =
+                    base::task::spawn(accept(listener, room, ports.address, port.container_port));
+                // A pod that names loopback means the machine's programs alone.
+                let is_for_pods = !port.host_ip.is_some_and(|own| own.is_loopback());
+                let socket = SocketAddr::from((address, port.host_port));
+                forwards.push(Forward {
+                    accepting: accepting.abort_handle(),
+                    _for_pods: is_for_pods.then(|| OwnPort::open(Protocol::Tcp, socket)).flatten(),
+                });
+            }
         }
         self.0
             .lock()
@@ -58,16 +71,35 @@ impl PortProxy {
 
 impl Drop for Forward {
     fn drop(&mut self) {
-        self.0.abort();
+        self.accepting.abort();
     }
 }
 
-async fn listen(port: &HostPort) -> Result<TcpListener, String> {
+/// The addresses for a pod's `hostIP`. The node is `offered` at some of the host's, and no pod widens that.
+fn addresses(host_ip: Option<Ipv4Addr>, offered: Option<Vec<IpAddr>>) -> Vec<Ipv4Addr> {
+    match (host_ip, offered) {
+        (host_ip, None) => vec![host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED)],
+        (Some(own), Some(offered))
+            if own.is_loopback() || node_netns::has(own) || offered.contains(&own.into()) =>
+        {
+            vec![own]
+        }
+        (_, Some(offered)) => {
+            let ipv4 = |address| match address {
+                IpAddr::V4(address) => Some(address),
+                IpAddr::V6(_) => None,
+            };
+            offered.into_iter().filter_map(ipv4).collect()
+        }
+    }
+}
+
+async fn listen(port: &HostPort, address: Ipv4Addr) -> Result<TcpListener, String> {
     match port.protocol {
         Protocol::Tcp => {}
         Protocol::Udp | Protocol::Sctp => return Err("needs root; TCP works without".to_owned()),
     }
-    let address = SocketAddr::from((port.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED), port.host_port));
+    let address = SocketAddr::from((address, port.host_port));
     let bound = match port.host_ip.is_some_and(node_netns::has) {
         true => node_netns::listen(address),
         false => TcpListener::bind(address).await,
@@ -123,6 +155,21 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
+
+    #[test]
+    fn no_pod_widens_the_addresses_of_its_node() {
+        for (host_ip, offered, expected) in [
+            ("", "", "[0.0.0.0]"),
+            ("192.0.2.1", "", "[192.0.2.1]"),
+            ("", "127.0.0.1 ::1", "[127.0.0.1]"),
+            ("192.0.2.1", "127.0.0.1 ::1", "[127.0.0.1]"),
+            ("127.0.0.2", "127.0.0.1 ::1", "[127.0.0.2]"),
+            ("192.0.2.1", "192.0.2.1 127.0.0.1", "[192.0.2.1]"),
+        ] {
+            let offered = offered.split(' ').map(|address| address.parse().ok()).collect();
+            assert_eq!(format!("{:?}", addresses(host_ip.parse().ok(), offered)), expected);
+        }
+    }
 
     #[tokio::test]
     async fn bytes_reach_the_pod_until_the_port_is_closed() {

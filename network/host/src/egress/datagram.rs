@@ -3,19 +3,22 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::UdpSocket;
+use std::os::fd::AsRawFd;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use http_server::budget::{Purpose, Room, Slot};
-use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
+use nix::sys::socket::{
+    AddressFamily, SockFlag, SockProtocol, SockType, SockaddrStorage, bind, socket,
+};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::task::JoinHandle;
 
 use super::link::{self, Link};
-use super::origin::{Origin, local_end};
+use super::origin::Origin;
 use super::packet::{self, Flow, Kind, Packet, Quote};
-use super::target::Target;
+use super::target::{Path, Target};
 use crate::Protocol;
 
 /// Silence after which a flow ends, as conntrack has it for a UDP stream.
@@ -114,15 +117,17 @@ impl Flows {
 impl Socket {
     /// A ping needs the user's group in `net.ipv4.ping_group_range`.
     fn open(packet: &Packet<'_>, target: Target, now: Instant) -> io::Result<Self> {
-        let (source, destination) = (packet.flow.source, target.locate()?);
+        let Path { source, destination } = target.locate(Protocol::Udp)?;
         let family = if destination.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
         let protocol =
             if packet.kind == Kind::Echo { SockProtocol::Icmp } else { SockProtocol::Udp };
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         let inner = UdpSocket::from(socket(family, SockType::Datagram, flags, protocol)?);
+        let source = source.filter(|_| packet.kind == Kind::Udp);
+        if let Some(source) = source {
+            bind(inner.as_raw_fd(), &SockaddrStorage::from(source))?;
+        }
         inner.connect(destination)?;
-        // Connecting has given it a port of its own.
-        let is_local = packet.kind == Kind::Udp && local_end(destination.ip()).is_some();
         let local = inner.local_addr()?;
         Ok(Self {
             // SAFETY: a `UdpSocket` keeps its descriptor until it is dropped.
@@ -131,7 +136,7 @@ impl Socket {
             }?,
             used: Mutex::new(now),
             quote: packet.quote(),
-            _origin: is_local.then(|| Origin::note(local, Protocol::Udp, *source.ip())),
+            _origin: source.map(|_| Origin::note(local, Protocol::Udp, *packet.flow.source.ip())),
         })
     }
 

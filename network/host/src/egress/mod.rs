@@ -21,6 +21,7 @@ mod far_end;
 mod link;
 mod listener;
 mod origin;
+mod own_port;
 mod packet;
 mod relay;
 mod run;
@@ -29,5 +30,6 @@ mod target;
 mod tcp;
 
 pub use origin::{is_of_host, origin};
+pub use own_port::OwnPort;
 pub use run::start;
 pub use target::lead_to_loopback;

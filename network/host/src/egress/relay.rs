@@ -13,9 +13,9 @@ use tokio::time::timeout;
 
 use super::link::{self, Link};
 use super::listener::Listeners;
-use super::origin::{Origin, local_end};
+use super::origin::Origin;
 use super::packet::{Flow, Quote};
-use super::target::Target;
+use super::target::{Path, Target};
 use crate::Protocol;
 
 /// Time for the outer handshake. A pod that still waits sends its SYN again, which begins another.
@@ -108,9 +108,10 @@ impl Relay {
 }
 
 async fn connect(request: &Request) -> io::Result<(TcpStream, Option<Origin>)> {
-    let (destination, mut origin) = (request.target.locate()?, None);
+    let Path { source, destination } = request.target.locate(Protocol::Tcp)?;
+    let mut origin = None;
     let socket = if destination.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    if let Some(local) = local_end(destination.ip()) {
+    if let Some(local) = source {
         socket.bind(local)?;
         origin = Some(Origin::note(socket.local_addr()?, Protocol::Tcp, *request.flow.source.ip()));
     }

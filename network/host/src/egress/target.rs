@@ -7,9 +7,11 @@ use base::resolv_conf::{self, ResolvConf};
 use ipnet::Ipv4Net;
 
 use super::link::RANGE;
+use super::origin::local_end;
+use super::own_port::OwnPort;
 use super::packet::Kind;
 use crate::isolation::{MACHINE, RESOLVERS, nodes};
-use crate::{interfaces, mtu, name_servers};
+use crate::{Protocol, interfaces, mtu, name_servers};
 
 const DNS_PORT: u16 = 53;
 
@@ -58,7 +60,7 @@ impl Target {
     }
 
     /// Looks at the host anew for each flow, since a laptop changes its network.
-    pub fn locate(self) -> std::io::Result<SocketAddr> {
+    pub fn locate(self, protocol: Protocol) -> std::io::Result<Path> {
         let found = match self {
             Self::Address(address) => Some(address.into()),
             Self::Machine(port) => machine_address().map(|address| (address, port).into()),
@@ -66,8 +68,20 @@ impl Target {
                 name_server(&ResolvConf::read(resolv_conf::PATH.as_ref())?, index)
             }
         };
-        found.ok_or_else(|| std::io::ErrorKind::HostUnreachable.into())
+        let named = found.ok_or(std::io::ErrorKind::HostUnreachable)?;
+        let source = local_end(named.ip());
+        // The source stays the address that the pod has named, or the pod would have the rights of `localhost`.
+        let is_of_host = source.is_some() && named.is_ipv4() && !named.ip().is_loopback();
+        let own = is_of_host.then(|| OwnPort::find(protocol, named.port())).flatten();
+        Ok(Path { source, destination: own.unwrap_or(named) })
     }
+}
+
+/// The two ends of a flow's socket on the host.
+pub(super) struct Path {
+    /// The address to bind it to, if the destination is the host's own.
+    pub source: Option<SocketAddr>,
+    pub destination: SocketAddr,
 }
 
 /// True for a destination that a socket on the host may be opened to. The first two would lead to its loopback.

@@ -17,7 +17,8 @@ use crate::nftables::{Family, Flow, Hook, Rule, Table, Term, Verdict};
 
 /// After connection tracking, and before Services are translated.
 const BEFORE_DNAT: i32 = -150;
-const PODS: [&str; 2] = ["cora-*", "cv*"];
+/// The interfaces of the pods of all clusters.
+pub const PODS: [&str; 2] = ["cora-*", "cv*"];
 const TUNNELS: &str = "flannel*";
 const LIBVIRT: &str = "virbr*";
 /// The bridges of programs that route for containers and virtual machines of their own.

@@ -50,7 +50,8 @@ pub fn stage(table: &mut Table, names: &Names, cluster: IpNet, forwards: &[Forwa
         if is_ipv4 {
             rule.insert(0, Term::Address(To, IsNot, LOOPBACK));
         }
-        table.add_base_chain("prerouting", (Nat, Hook::Prerouting, priority), &[rule]);
+        let arriving = admitted(rule, cluster, crate::reach::address());
+        table.add_base_chain("prerouting", (Nat, Hook::Prerouting, priority), &arriving);
     }
     let leaving = [Term::Address(From, Is, cluster), Term::Address(To, IsNot, cluster)];
     // A pod has the MTU that the host had at its start. A VPN may have come since, or serve some routes only.
@@ -60,6 +61,16 @@ pub fn stage(table: &mut Table, names: &Names, cluster: IpNet, forwards: &[Forwa
     let mut rules = Vec::from_iter(forwards.iter().flat_map(|one| hairpins(one, cluster)));
     rules.push([&leaving[..], &[unicast, Term::Masquerade]].concat());
     table.add_base_chain("postrouting", (Nat, Hook::Postrouting, SNAT), &rules);
+}
+
+/// Narrows a rule for host ports to the pods, and to the clients of the node's `only` address.
+fn admitted(rule: Rule, cluster: IpNet, only: Option<IpAddr>) -> Vec<Rule> {
+    let Some(only) = only else { return vec![rule] };
+    let mut conditions = vec![Term::Address(From, Is, cluster), Term::Address(To, Is, cluster)];
+    if !only.is_loopback() && only.is_ipv4() == cluster.addr().is_ipv4() {
+        conditions.push(Term::Address(To, Is, only.into()));
+    }
+    conditions.into_iter().map(|condition| [vec![condition], rule.clone()].concat()).collect()
 }
 
 /// Leads port 53 of the bridge to the node's DNS server. Further nodes have that address in their `resolv.conf`,

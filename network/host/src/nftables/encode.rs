@@ -130,6 +130,7 @@ impl List {
                 .name(Op::Is, "bridge")
                 .meta(META_OIFKIND)
                 .name(Op::Is, "bridge"),
+            Term::FromKind(kind) => self.meta(META_IIFKIND).name(Op::Is, kind),
             Term::Loopback(op) => self.meta(META_OIF).compare(*op as u32, &1u32.to_ne_bytes()),
             // Register, result (2: interface, 3: type of address), address (1: source, 2: destination).
             Term::Local(side) => {

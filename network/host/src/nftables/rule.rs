@@ -94,6 +94,8 @@ pub enum Term {
     Interface(Side, Op, String),
     /// `meta iifkind bridge meta oifkind bridge`
     BetweenBridges,
+    /// `meta iifkind KIND`
+    FromKind(&'static str),
     /// `oif lo`
     Loopback(Op),
     /// `fib saddr type local`

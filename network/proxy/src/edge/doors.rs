@@ -58,7 +58,7 @@ pub struct Doors {
 pub struct Open {
     pub port: u16,
     /// Held, so that a successor is offered it.
-    _socket: Arc<OwnedFd>,
+    _sockets: Vec<Arc<OwnedFd>>,
     _retire: DropGuard,
 }
 
@@ -94,22 +94,65 @@ impl Doors {
             }
         };
         self.handover.offer(&name(door), &socket);
-        // Connections inherit it. Nothing else finds a relayed client that has vanished.
-        setsockopt(&*socket, sockopt::KeepAlive, &true)?;
-        setsockopt(&*socket, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
-        let listener = TcpListener::from_std(socket.try_clone()?.into())?;
-        let (port, retired) = (listener.local_addr()?.port(), self.handover.retired.child_token());
-        let entrance = Entrance::new(self.forwarder.transport.ledger.clone());
-        let listener = Listener::Accounted(listener, retired.clone(), entrance);
-        let serving = serve(self.forwarder.clone(), door.clone(), listener, self.stop.clone());
-        base::task::spawn(self.serving.track_future(serving));
+        let retired = self.handover.retired.child_token();
+        let address = self.accept(door, &socket, &retired)?;
+        let port = address.port();
+        let mut sockets = vec![socket];
+        // Without root, the node's process relays the pods to loopback.
+        if address.ip().is_loopback()
+            && !bridge.ip().is_loopback()
+            && self.forwarder.origins.is_none()
+        {
+            match self.open_to_pods(door, SocketAddr::new(bridge.ip(), port), &retired) {
+                Ok(socket) => sockets.push(socket),
+                Err(error) => tracing::warn!(%error, "pods do not reach port {port} of their node"),
+            }
+        }
         if matches!(door, Door::Node(_))
             && network::isolation::is_inside()
             && let Err(error) = self.take_offers(door, port, retired.clone())
         {
             tracing::warn!(%error, "the machine's clients reach port {port} through a relay");
         }
-        Ok(Open { port, _socket: socket, _retire: retired.drop_guard() })
+        Ok(Open { port, _sockets: sockets, _retire: retired.drop_guard() })
+    }
+
+    /// Serves the clients of one socket until it is `retired`, and returns its address.
+    fn accept(
+        &self,
+        door: &Door,
+        socket: &OwnedFd,
+        retired: &CancellationToken,
+    ) -> io::Result<SocketAddr> {
+        // Connections inherit it. Nothing else finds a relayed client that has vanished.
+        setsockopt(socket, sockopt::KeepAlive, &true)?;
+        setsockopt(socket, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
+        let listener = TcpListener::from_std(socket.try_clone()?.into())?;
+        let address = listener.local_addr()?;
+        let entrance = Entrance::new(self.forwarder.transport.ledger.clone());
+        let listener = Listener::Accounted(listener, retired.clone(), entrance);
+        let serving = serve(self.forwarder.clone(), door.clone(), listener, self.stop.clone());
+        base::task::spawn(self.serving.track_future(serving));
+        Ok(address)
+    }
+
+    /// Gives a port of the node's loopback a second socket at the bridge, where the pods reach it.
+    fn open_to_pods(
+        &self,
+        door: &Door,
+        address: SocketAddr,
+        retired: &CancellationToken,
+    ) -> io::Result<Arc<OwnedFd>> {
+        let name = format!("{address} for pods");
+        let socket = match self.handover.find(&name) {
+            Some(socket) => socket,
+            None => {
+                Arc::new(crate::userspace::bind(Frontend { address, protocol: Protocol::Tcp })?)
+            }
+        };
+        self.handover.offer(&name, &socket);
+        self.accept(door, &socket, retired)?;
+        Ok(socket)
     }
 
     /// Serves the clients that the machine's process passes on for a port of this node.

@@ -5,7 +5,9 @@ use std::io::{self, ErrorKind};
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use base::task::spawn_in;
+use futures::FutureExt;
 use http_server::budget::{Purpose, Room};
+use network::egress::OwnPort;
 use network::{Protocol, node_netns};
 use nix::sys::socket::{
     self, AddressFamily, Backlog, SockFlag, SockType, SockaddrStorage, setsockopt, sockopt,
@@ -156,17 +158,20 @@ impl Listeners {
         let mut tasks = JoinSet::new();
         for socket in sockets {
             let slot = self.sockets.try_take().ok_or_else(|| self.too_many())?;
-            if is_tcp {
-                spawn_in(
-                    &mut tasks,
-                    relay.clone().serve_tcp(TcpListener::from_std(socket.into())?, slot),
-                );
+            let (serving, address) = if is_tcp {
+                let listener = TcpListener::from_std(socket.into())?;
+                let address = listener.local_addr()?;
+                (relay.clone().serve_tcp(listener, slot).boxed(), address)
             } else {
-                spawn_in(
-                    &mut tasks,
-                    relay.clone().serve_udp(UdpSocket::from_std(socket.into())?, slot),
-                );
-            }
+                let socket = UdpSocket::from_std(socket.into())?;
+                let address = socket.local_addr()?;
+                (relay.clone().serve_udp(socket, slot).boxed(), address)
+            };
+            let for_pods = OwnPort::open(frontend.protocol, address);
+            spawn_in(&mut tasks, async move {
+                serving.await;
+                drop(for_pods);
+            });
         }
         self.holdings.set(frontend, route.port.namespace(), tasks.len());
         self.open.insert(frontend, (relay, tasks));

@@ -37,21 +37,14 @@ pub fn run(
     started: Instant,
     renew_contexts: RenewContexts,
 ) -> anyhow::Result<()> {
-    let mut options = options.clone();
-    options.bind_address = options.machine_bind_address();
-    let roster = choice::settle(Roster::read(data_dir.path())?, &options)?;
+    let roster = choice::settle(Roster::read(data_dir.path())?, options)?;
     if let Some(old) = checkup::kernel::too_old() {
         anyhow::bail!("cannot isolate nodes; {}", old.message);
     }
     enter(data_dir.path())
         .with_context(|| format!("cannot isolate nodes; {}", checkup::obstacle()))?;
-    let life = Life {
-        options: &options,
-        data_dir,
-        started,
-        renew_contexts,
-        supervisor: Supervisor::default(),
-    };
+    let life =
+        Life { options, data_dir, started, renew_contexts, supervisor: Supervisor::default() };
     let result = runtime::serve_small(life.run(roster, preload));
     sweep(data_dir.path());
     // `run.json` exists only while the cluster runs.

@@ -15,7 +15,6 @@ use run_process::endpoint::Address;
 use run_process::inside::API_PORT;
 use run_process::supervisor::Stage;
 use settings::cluster::Settings;
-use settings::cluster::isolation::exposure;
 use settings::key;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -85,7 +84,7 @@ impl Ports {
             addresses.extend(ingress.addresses);
             notes.extend(ingress.notes);
         }
-        notes.push(exposure(&options.record.values));
+        notes.push(options.record.exposure(base::file::parent(runtime_dir)));
         let urls = Urls { peer: None, ..urls };
         Ok(Self {
             urls,
