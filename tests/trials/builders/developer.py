@@ -11,7 +11,7 @@ from walk.machine import Machine
 from lab import Lab, run, until
 from lab.images import Image, installed, libraries, save, tar
 
-BUILDER_IMAGE = "docker.io/moby/buildkit:v0.32.2"
+BUILDER_IMAGE = "docker.io/moby/buildkit:v0.35.2"
 
 
 @dataclass(frozen=True)

@@ -27,8 +27,8 @@ use settings::node::registries::RegistryOptions;
 use super::buildkit::Client;
 
 /// An image that the user has imported under this name takes the place of the pinned one, as on an air-gapped host.
-const IMAGE: &str = "docker.io/moby/buildkit:v0.32.2";
-const DIGEST: &str = "sha256:28a898719c18a33f4e8000685287fa36fd0dd9560c6440227d3a732d79bb41d8";
+const IMAGE: &str = "docker.io/moby/buildkit:v0.35.2";
+const DIGEST: &str = "sha256:806a47f64ca083ba5729962932a9a5221cce2caf09948e20e671161835091f0c";
 const CLIENT: &str = "usr/bin/buildctl";
 /// Of the pod and its Secret.
 const NAME: &str = "coracle-builder";
