@@ -65,7 +65,7 @@ fn connects(address: &str) -> bool {
 
 #[test]
 fn pods_pass_firewalls_also_after_a_reload_and_without_nft() {
-    let (up, (outside, _server)) = (Up::containers(), world());
+    let (up, (outside, _server)) = (Up::containers().on_all_addresses(), world());
     hide_nft();
     close("iptables-nft");
     let mut cluster = up.start();
@@ -117,7 +117,7 @@ fn pods_pass_firewalls_also_after_a_reload_and_without_nft() {
 
 #[test]
 fn a_pod_gets_the_hosts_mtu_and_the_flows_of_its_udp_port() {
-    let (up, (outside, server)) = (Up::containers(), world());
+    let (up, (outside, server)) = (Up::containers().on_all_addresses(), world());
     ip("link set host0 mtu 1400");
     let cluster = up.start();
     start_pod(&cluster, "first", json!([])); // From here on the host tracks connections.

@@ -54,7 +54,7 @@ class DualStackCluster(Cluster):
         for node in self.nodes:
             node.write("password", "secret")
         self.up(self.nodes[0], *common, *flags.split(), "--cluster-cidr=10.244.0.0/16,fd00:10:244::/56",
-                "--service-cluster-ip-range=10.112.0.0/16,fd00:10:112::/112")
+                "--service-cluster-ip-range=10.112.0.0/16,fd00:10:112::/112", "--bind-address=0.0.0.0")
         for node in self.nodes[1:]:
             self.join_kubelet(node, *common)
             shows("FLANNEL_IPV6_SUBNET", lambda: node.read("subnet.env"))
