@@ -70,6 +70,7 @@ mod pod_network;
 mod pods;
 mod probes;
 mod quorum;
+mod reach;
 mod readme;
 mod released;
 mod rootless;

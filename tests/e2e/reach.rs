@@ -1,0 +1,203 @@
+//! What a second host reaches of `coracle up`. Each test has a network of its own.
+//!
+//! The ports and addresses come from the kernel's sockets and rules, so a new listener is covered without being named.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::os::fd::AsRawFd;
+use std::time::Duration;
+
+use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrStorage, connect, socket};
+use serde_json::json;
+use tests::{Cluster, HOST_ADDRESS, Namespace, TIMEOUT, Up, eventually, ip};
+
+use crate::firewalls::shell;
+use crate::pod_network::{call, kubectl, shows};
+use crate::rootless::Installed;
+use crate::services::in_pod;
+
+/// A second address of the host, on the same link.
+const OTHER_ADDRESS: &str = "198.51.100.9";
+const HOST_PORT: u16 = 8000;
+/// A host port whose pod names [`OTHER_ADDRESS`].
+const NAMED_PORT: u16 = 8001;
+const NODE_PORT: u16 = 30080;
+const INGRESS_PORT: u16 = 8081;
+const KUBELET_PORT: u16 = 10250;
+const PROXY_METRICS_PORT: u16 = 10249;
+
+/// A neighbour that sends everything through a host that forwards.
+fn neighbour() -> Namespace {
+    let neighbour = Namespace::host(77);
+    ip(&format!("address add {OTHER_ADDRESS}/24 dev host0"));
+    fs::write("/proc/sys/net/ipv4/ip_forward", "1").expect("a network of our own");
+    neighbour.enter(|| ip(&format!("route replace default via {HOST_ADDRESS}")));
+    neighbour
+}
+
+/// Starts a cluster whose application is offered in every way, and returns it with the pod's address.
+fn start(up: Up) -> (Cluster, String) {
+    let cluster = up.arg("--ingress").arg(format!("--ingress-http-port={INGRESS_PORT}")).start();
+    let ports = json!([
+        {"containerPort": 8080, "hostPort": HOST_PORT},
+        {"containerPort": 8080, "hostPort": NAMED_PORT, "hostIP": OTHER_ADDRESS},
+    ]);
+    let container = json!({"name": "web", "image": "coracle/hello:1", "ports": ports});
+    let overrides = json!({"spec": {"containers": [container]}});
+    for line in [
+        &format!("run web --image=any --labels=app=web --overrides={overrides}"),
+        &format!("create service nodeport web --tcp=8080:8080 --node-port={NODE_PORT}"),
+        "create ingress web --default-backend=web:8080",
+        "wait pod web --for=condition=Ready --timeout=80s",
+    ] {
+        kubectl(&cluster, line).ok();
+    }
+    let pod = cluster.field(&["pod", "web"], "{.status.podIP}");
+    (cluster, pod)
+}
+
+fn serves_web(address: &str) {
+    for port in [HOST_PORT, NODE_PORT, INGRESS_PORT] {
+        shows("hello from web", || call(&format!("{address}:{port}")));
+    }
+}
+
+/// The sockets of this network that wait for clients.
+fn listeners() -> Vec<SocketAddr> {
+    let sockets = shell("ss --listening --numeric --tcp --udp --no-header");
+    let local = |line: &str| line.split_whitespace().nth(4)?.replace('*', "[::]").parse().ok();
+    sockets.lines().map(|line| local(line).unwrap_or_else(|| panic!("{line}"))).collect()
+}
+
+/// Tries every port that a socket or a rule has at every address that a link or a rule has.
+fn reached(neighbour: &Namespace) -> BTreeSet<SocketAddr> {
+    let text = shell("nft list ruleset; ip -4 -oneline address");
+    let words = || text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '.');
+    let mut ports: BTreeSet<u16> = words().filter_map(|word| word.parse().ok()).collect();
+    ports.extend(listeners().iter().map(SocketAddr::port));
+    let mut addresses: BTreeSet<Ipv4Addr> = words().filter_map(|word| word.parse().ok()).collect();
+    addresses.retain(|address| !address.is_loopback() && !address.is_unspecified());
+    let control = TcpListener::bind((HOST_ADDRESS, 0)).expect("a free port");
+    let control = control.local_addr().expect("bound");
+    ports.remove(&control.port());
+    let try_address = |address: &Ipv4Addr| {
+        let attempts: Vec<TcpStream> =
+            ports.iter().map(|port| begin_connection((*address, *port).into())).collect();
+        // The kernel answers in the order of the attempts. The second try gives slower paths a lead.
+        for _ in 0..2 {
+            TcpStream::connect_timeout(&control, TIMEOUT).expect("the host's own programs answer");
+        }
+        attempts.iter().filter_map(|attempt| attempt.peer_addr().ok()).collect::<Vec<_>>()
+    };
+    neighbour.enter(|| addresses.iter().flat_map(try_address).collect())
+}
+
+fn begin_connection(target: SocketAddr) -> TcpStream {
+    let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
+    let socket = socket(AddressFamily::Inet, SockType::Stream, flags, None).expect("a socket");
+    // It is in progress, or has no route. The caller asks for the outcome later.
+    let _ = connect(socket.as_raw_fd(), &SockaddrStorage::from(target));
+    socket.into()
+}
+
+fn socket_at(address: &str, port: u16) -> SocketAddr {
+    SocketAddr::new(address.parse().expect("an address"), port)
+}
+
+fn serves_only_the_machine_and_the_pods(up: Up) -> (Cluster, Namespace) {
+    let neighbour = neighbour();
+    let (cluster, pod) = start(up.on_default_address());
+    let external = json!({"spec": {"externalIPs": [OTHER_ADDRESS]}});
+    kubectl(&cluster, &format!("patch service web --patch={external}")).ok();
+    serves_web("127.0.0.1");
+    assert!(kubectl(&cluster, "logs web").ok().contains("GET / 200"));
+
+    let node = cluster.field(&["pod", "web"], "{.status.hostIP}");
+    in_pod(&cluster, &pod, || {
+        serves_web(&node);
+        shows("hello from web", || call(&format!("{OTHER_ADDRESS}:8080")));
+        for target in [
+            socket_at(&node, KUBELET_PORT),
+            socket_at(&node, PROXY_METRICS_PORT),
+            socket_at("10.96.0.1", 443),
+        ] {
+            eventually(&target.to_string(), || {
+                TcpStream::connect_timeout(&target, Duration::from_secs(1)).is_ok()
+            });
+        }
+    });
+    let through_name = format!("exec web -- wget -qO- http://web.localhost:{INGRESS_PORT}");
+    shows("hello from web", || kubectl(&cluster, &through_name).stdout);
+
+    // The rest of loopback stays the machine's.
+    let private = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let port = private.local_addr().expect("bound").port();
+    in_pod(&cluster, &pod, || {
+        assert!(TcpStream::connect_timeout(&socket_at(&node, port), TIMEOUT).is_err());
+    });
+
+    assert_eq!(reached(&neighbour), BTreeSet::new());
+    // This covers UDP and IPv6 too.
+    let is_private = |socket: &SocketAddr| match socket.ip() {
+        IpAddr::V4(address) => address.is_loopback() || address.is_private(),
+        IpAddr::V6(address) => address.is_loopback(),
+    };
+    eventually("only sockets on loopback and on the bridge", || listeners().iter().all(is_private));
+    (cluster, neighbour)
+}
+
+#[test]
+fn a_second_host_reaches_nothing_of_roots_cluster_until_it_is_opened() {
+    let (mut cluster, neighbour) = serves_only_the_machine_and_the_pods(Up::containers());
+    // The pods outlive the process, and so must their guard.
+    cluster.kill();
+    assert_eq!(reached(&neighbour), BTreeSet::new());
+    cluster.restart();
+    shell("nft flush ruleset");
+    serves_web("127.0.0.1");
+    eventually("the guard again", || reached(&neighbour).is_empty());
+
+    cluster.kill();
+    let open = Up::containers().on_all_addresses().arg("--ingress");
+    let open = open.arg(format!("--ingress-http-port={INGRESS_PORT}")).start_in(&cluster.data_dir);
+    neighbour.enter(|| serves_web(HOST_ADDRESS));
+    let pod = open.field(&["pod", "web"], "{.status.podIP}");
+    let found = reached(&neighbour);
+    for expected in [
+        socket_at(HOST_ADDRESS, KUBELET_PORT),
+        socket_at(OTHER_ADDRESS, NAMED_PORT),
+        socket_at(OTHER_ADDRESS, 8080),
+        socket_at(&pod, 8080),
+        socket_at("10.96.0.1", 443),
+    ] {
+        assert!(found.contains(&expected), "the scan has missed {expected}: {found:?}");
+    }
+}
+
+#[test]
+fn a_second_host_reaches_nothing_of_a_users_cluster() {
+    let installed = Installed::new();
+    serves_only_the_machine_and_the_pods(Up::containers().as_nobody(installed.binary()));
+}
+
+fn serves_at_one_address(up: Up) {
+    let neighbour = neighbour();
+    let (_cluster, _) =
+        start(up.on_default_address().arg(format!("--bind-address={HOST_ADDRESS}")));
+    neighbour.enter(|| serves_web(HOST_ADDRESS));
+    let mut found = reached(&neighbour);
+    found.retain(|socket| socket.ip().to_string() == OTHER_ADDRESS);
+    assert_eq!(found, BTreeSet::new());
+}
+
+#[test]
+fn a_named_address_governs_the_ports_of_applications_too() {
+    serves_at_one_address(Up::containers());
+}
+
+#[test]
+fn a_named_address_governs_the_ports_of_applications_without_root() {
+    let installed = Installed::new();
+    serves_at_one_address(Up::containers().as_nobody(installed.binary()));
+}
