@@ -5,19 +5,24 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::UNIX_EPOCH;
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::{
-    Answer, Clock, Process, Shell, TestCluster, Up, as_nobody, built, coracle, eventually,
-    free_ports, give_to_nobody, isolate_network, kubectl, run, start_single_member,
+    Answer, Clock, Process, Shell, TestCluster, Up, as_nobody, await_member, built, coracle,
+    eventually, free_ports, give_to_nobody, isolate_network, kubectl, run, start_single_member,
 };
 
 use super::rootless::Installed;
 
 pub const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
 
-/// 2027-01-01 08:00 in Unix time, when all certificates and tokens of the fixtures are valid.
-const THEN: i64 = 1_798_790_400;
+/// 2027-01-09 13:00 in Unix time, when all certificates and tokens of the fixtures are valid.
+const THEN: i64 = 1_799_499_600;
+
+/// The flags of the server that wrote the archives `server-*`.
+const SERVER: &str =
+    "server --runtime=hollow --node-name=s1 --advertise-address=127.0.0.1 --history-max-age=3650d";
 
 /// Prints the lines of the file `history` with the hashes of the values that the store returns.
 const HISTORY: &str = r#"while read -r revision key _; do
@@ -37,7 +42,9 @@ impl Fixture {
         eprintln!("fixture {name}");
         let directory = tempfile::tempdir().expect("a directory");
         let mut tar = Command::new("tar");
-        tar.arg("-xzf").arg(format!("{RELEASED}/{name}.tar.gz"));
+        let archives = ["gz", "zst"].map(|suffix| format!("{RELEASED}/{name}.tar.{suffix}"));
+        let archive = archives.iter().find(|path| Path::new(path).exists()).expect("an archive");
+        tar.args(["--numeric-owner", "-xf", archive]);
         run(tar.current_dir(&directory), "").ok();
         let now = UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
         let clock = Clock::shifted_by(THEN - i64::try_from(now).expect("small"));
@@ -88,6 +95,12 @@ impl Fixture {
         }
     }
 
+    fn start_server(&self, data_dir: &str) -> Process {
+        let server = Process::start(self.coracle(&format!("{SERVER} --data-dir={data_dir}")));
+        assert!(server.take(1)[0].starts_with("ready in"));
+        server
+    }
+
     /// Waits until the pod with the volume of a namespace runs.
     fn await_keeper(&self, kubeconfig: &Path, namespace: &str) {
         let exec = format!("-n {namespace} exec keeper-0 -- /hello exit 0");
@@ -116,6 +129,85 @@ impl Fixture {
         assert_eq!(sorted_words(&pods), sorted_words(&self.read("pods")));
         self.assert_objects(kubeconfig);
     }
+}
+
+/// A machine whose `/var/lib` and `/mnt` are those of an archive. Stored objects and links name these paths, so the
+/// files cannot lie elsewhere. Its clusters end with it.
+struct Machine {
+    shell: Shell,
+    fixture: Fixture,
+}
+
+impl Machine {
+    fn unpack(name: &str) -> Self {
+        let fixture = Fixture::unpack(name);
+        let shell = Shell::new();
+        let unpacked = fixture.directory.path().display();
+        let [(_, library), (_, shift)] = fixture.clock.environment();
+        // Isolated nodes inherit the clock's variables, so its files need the same path in each root.
+        shell.ok(&format!(
+            "shopt -s nullglob; mount -t tmpfs mnt /mnt
+            for place in var/lib mnt; do for entry in {unpacked}/$place/*; do mv $entry /$place; done; done
+            mkdir -p /mnt/home
+            for root in / /var/lib/coracle-clusters/ha/data/nodes/*/root; do cp -P {} {} $root/var/lib; done",
+            library.display(),
+            shift.display()
+        ));
+        Self { shell, fixture }
+    }
+
+    /// Runs a script with the fixture's clock, and with the variables of its file `facts`.
+    fn run(&self, script: &str) -> Answer {
+        let unpacked = self.fixture.directory.path().display();
+        self.shell.run(&format!(
+            "export HOME=/mnt/home LD_PRELOAD=/var/lib/clock.so CLOCK_SHIFT=/var/lib/shift
+            unset CORACLE_CLUSTERS_DIR; cd {unpacked}; [ ! -e facts ] || . ./facts
+            {script}"
+        ))
+    }
+
+    #[track_caller]
+    fn ok(&self, script: &str) -> String {
+        self.run(script).ok().trim().to_owned()
+    }
+
+    /// Waits until the pod of a namespace runs, with the volume whose file has `content`.
+    fn assert_volume(&self, kubeconfig: &Path, namespace: &str, content: &str) {
+        let mount = format!("-n {namespace} get statefulset keeper -o jsonpath={{..mountPath}}");
+        let mounts = self.fixture.kubectl(kubeconfig, &mount, "").ok();
+        let directory = mounts.split(' ').next().expect("a mount");
+        let read = format!("-n {namespace} exec keeper-0 -- /hello cat {directory}/file");
+        eventually(&read, || self.fixture.kubectl(kubeconfig, &read, "").stdout.trim() == content);
+    }
+
+    /// Waits until the Ingress serves `host` with a certificate of the recorded authorities.
+    fn assert_certificate(&self, host: &str) {
+        let curl = format!(
+            "curl -sS --cacert authority.crt --resolve {host}:443:127.0.0.1 https://{host}"
+        );
+        eventually(&curl, || self.run(&curl).succeeded());
+    }
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        self.run("coracle down --all --now");
+    }
+}
+
+/// Takes back what 0.2.0 and 0.3.0 have recorded as differences and as a large former value. `coracle` runs a command
+/// of that program on the cluster.
+fn assert_history(fixture: &Fixture, kubeconfig: &Path, coracle: &dyn Fn(&str)) {
+    let get = |line: &str| fixture.kubectl(kubeconfig, &format!("get {line}"), "").ok();
+    for version in [2, 1] {
+        coracle(&format!("undo --yes configmap/notes --to $notes_{version}"));
+        let notes = get("configmap/notes -o jsonpath={.data.notes}");
+        assert!(notes.contains(&format!("version {version}")), "{notes}");
+    }
+    coracle("undo --yes --release memo");
+    assert_eq!(get("configmap/memo -o jsonpath={.data.round}"), "1");
+    coracle("undo --yes configmap/large-3");
+    get("configmap/large-3");
 }
 
 /// True if `found` has all that `recorded` has. A later release may add fields.
@@ -165,13 +257,168 @@ fn stopped_clusters_resume() {
 fn killed_servers_resume() {
     // A server keeps its peer port.
     isolate_network();
-    let line =
-        "server --runtime=hollow --node-name=s1 --advertise-address=127.0.0.1 --data-dir=data";
-    for name in ["server-9b92b34", "server-b05d2b5", "server-043d426"] {
+    for name in ["server-9b92b34", "server-b05d2b5", "server-043d426", "server-1453bcb"] {
         let fixture = Fixture::unpack(name);
-        let server = Process::start(fixture.coracle(line));
-        assert!(server.take(1)[0].starts_with("ready in"));
+        let _server = fixture.start_server("data");
         fixture.assert_resumed(&fixture.path("data/admin.kubeconfig"));
+    }
+}
+
+#[test]
+fn a_killed_server_of_0_3_has_its_history() {
+    isolate_network();
+    let fixture = Fixture::unpack("server-d8c37d5");
+    let _server = fixture.start_server("data");
+    let kubeconfig = fixture.path("data/admin.kubeconfig");
+    fixture.assert_resumed(&kubeconfig);
+    fixture.kubectl(&kubeconfig, "get configmap/last", "").ok();
+    let coracle = |line: &str| {
+        let mut bash = Command::new("bash");
+        bash.arg("-ec").arg(format!(r#". ./facts; "$0" {line} --data-dir=data"#));
+        bash.arg(built("coracle")).envs(fixture.clock.environment());
+        run(bash.current_dir(&fixture.directory), "").ok();
+    };
+    assert_history(&fixture, &kubeconfig, &coracle);
+    coracle("undo --yes deployment/web -n sick --to healthy");
+}
+
+#[test]
+fn a_restore_of_0_3_starts_and_is_undone() {
+    isolate_network();
+    let fixture = Fixture::unpack("server-d8c37d5");
+    let kubeconfig = fixture.path("restored/admin.kubeconfig");
+    let discarded = || fixture.kubectl(&kubeconfig, "get configmap/discarded", "");
+    let mut server = fixture.start_server("restored");
+    fixture.assert_objects(&kubeconfig);
+    assert!(discarded().err().contains("NotFound"));
+    server.end(Signal::SIGTERM);
+    run(&mut fixture.coracle("restore --undo --data-dir=restored"), "").ok();
+    let _server = fixture.start_server("restored");
+    discarded().ok();
+}
+
+#[test]
+fn a_restore_of_0_2_its_copy_and_their_repository_keep_their_states() {
+    let machine = Machine::unpack("drill-1453bcb");
+    let state = |data_dir: &str| {
+        let kubeconfig = Path::new(data_dir).join("admin.kubeconfig");
+        machine.fixture.kubectl(&kubeconfig, "get configmap/state -o jsonpath={.data.*}", "").ok()
+    };
+    machine.ok("coracle start --all");
+    assert_eq!(state("/var/lib/coracle"), "saved");
+    assert_eq!(state("/var/lib/coracle-clusters/drill/data"), "drill");
+    machine.ok(
+        "coracle down --all --now; coracle restore --undo --cluster coracle; coracle start coracle",
+    );
+    assert_eq!(state("/var/lib/coracle"), "later");
+    machine.ok("coracle restore --repository /mnt/backups --cluster third; coracle start third");
+    assert_eq!(state("/var/lib/coracle-clusters/third/data"), "saved");
+}
+
+#[test]
+fn a_cluster_of_0_2_has_its_disk_bins_history_and_certificates() {
+    let machine = Machine::unpack("up-1453bcb");
+    let fixture = &machine.fixture;
+    let kubeconfig = Path::new("/var/lib/coracle/admin.kubeconfig");
+    let coracle = |line: &str| drop(machine.ok(&format!("coracle {line}")));
+    coracle("start coracle");
+    for namespace in ["kept", "ondisk", "found", "exchanged"] {
+        machine.assert_volume(kubeconfig, namespace, namespace);
+    }
+    fixture.assert_resumed(kubeconfig);
+    machine.assert_certificate("shop.localhost");
+    machine.assert_certificate("shop.example.com");
+    assert_history(fixture, kubeconfig, &coracle);
+    coracle("undo --yes configmap/pair-a");
+    fixture.kubectl(kubeconfig, "get configmap/pair-b", "").ok();
+    assert!(!machine.run("coracle undo --yes secret/purged").succeeded());
+    assert_bins(&machine, kubeconfig);
+    assert!(machine.ok("coracle image list").contains("localhost/note"));
+}
+
+#[test]
+fn a_cluster_of_0_3_has_its_disk_bins_history_images_and_former_context() {
+    let machine = Machine::unpack("up-d8c37d5");
+    let fixture = &machine.fixture;
+    let kubeconfig = Path::new("/var/lib/coracle-clusters/demo/data/admin.kubeconfig");
+    let coracle = |line: &str| drop(machine.ok(&format!("coracle {line}")));
+    coracle("start demo");
+    for namespace in ["kept", "ondisk", "private", "exchanged"] {
+        machine.assert_volume(kubeconfig, namespace, namespace);
+    }
+    fixture.assert_resumed(kubeconfig);
+    machine.assert_certificate("shop.localhost");
+    assert_history(fixture, kubeconfig, &coracle);
+    coracle("undo --yes deployment/web -n sick --to healthy");
+    coracle("node start node-3");
+    assert_bins(&machine, kubeconfig);
+    assert_layers(&machine);
+    coracle("rm --force demo");
+    assert_eq!(machine.ok("kubectl config current-context"), "former");
+}
+
+/// Brings back two deleted namespaces, and the volume that a partial restore has replaced.
+fn assert_bins(machine: &Machine, kubeconfig: &Path) {
+    machine.ok("coracle undo --yes namespace/binned; coracle undo --yes $exchange");
+    machine.assert_volume(kubeconfig, "binned", "binned");
+    machine.assert_volume(kubeconfig, "offdisk", "offdisk");
+    machine.assert_volume(kubeconfig, "exchanged", "later");
+    machine.fixture.assert_fields(kubeconfig, "binned");
+}
+
+/// The images of 0.3.0 are saved with the layers that they came with, although the store keeps no plain archives.
+fn assert_layers(machine: &Machine) {
+    machine.ok(
+        r#"for name in plain zipped; do
+            mkdir $name; coracle image save localhost/$name:1 -o $name.tar; tar -xf $name.tar -C $name
+            layers=layers_$name
+            for digest in ${!layers}; do echo "${digest#*:}  $name/blobs/${digest/://}" | sha256sum -c; done
+        done"#,
+    );
+}
+
+#[test]
+fn isolated_nodes_of_0_2_keep_their_files_and_revocations() {
+    let machine = Machine::unpack("up-1453bcb");
+    assert_isolated(&machine);
+    assert_eq!(machine.ok("coracle node exec coracle-worker cat /mnt/file"), "own");
+    let refused = machine.fixture.kubectl(&machine.fixture.path("revoked"), "get namespaces", "");
+    let message = refused.err();
+    assert!(message.contains("must be logged in"), "{message}");
+}
+
+#[test]
+fn isolated_nodes_of_0_3_keep_their_own_images() {
+    let machine = Machine::unpack("up-d8c37d5");
+    assert_isolated(&machine);
+    assert_layers(&machine);
+}
+
+fn assert_isolated(machine: &Machine) {
+    machine.ok("CORACLE_IMAGE_CACHE=off coracle start ha");
+    let kubeconfig = Path::new("/var/lib/coracle-clusters/ha/data/admin.kubeconfig");
+    machine.assert_volume(kubeconfig, "kept", "kept");
+    machine.fixture.assert_fields(kubeconfig, "isolated");
+}
+
+#[test]
+fn backups_with_named_disks_restore_their_objects_and_volumes() {
+    for (name, source) in [
+        ("encrypted-1453bcb", format!("{RELEASED}/backup-1453bcb.tar.gz")),
+        ("encrypted-1453bcb", "--identity=key backup.age".to_owned()),
+        ("encrypted-1453bcb", "--identity=key --repository=repository".to_owned()),
+        ("expected-backup-d8c37d5", format!("{RELEASED}/backup-d8c37d5.tar.gz")),
+    ] {
+        let machine = Machine::unpack(name);
+        machine
+            .ok(&format!("mkdir /mnt/disk; coracle restore --data-dir=/var/lib/restored {source}"));
+        let files = machine.ok("cat /var/lib/restored/volumes/pvc-*/file");
+        for content in ["kept", "ondisk", "exchanged", "later"] {
+            assert!(files.contains(content), "{source}: {files}");
+        }
+        let fixture = &machine.fixture;
+        let cluster = fixture.clock.of(Up::bare()).start_in(Path::new("/var/lib/restored"));
+        fixture.assert_objects(&cluster.kubeconfig());
     }
 }
 
@@ -255,7 +502,7 @@ fn isolated_control_planes_resume_with_their_nodes_files() {
     fixture.assert_fields(&kubeconfig, "objects");
     let create = "create configmap now -o jsonpath={.metadata.creationTimestamp}";
     let now = fixture.kubectl(&kubeconfig, create, "").ok();
-    assert!(now.starts_with("2027-01-01T08:"), "the nodes have the real clock: {now}");
+    assert!(now.starts_with("2027-01-09T13:"), "the nodes have the real clock: {now}");
     assert_eq!(shell.ok("coracle node exec coracle-worker cat /mnt/file"), "own");
     assert_eq!(shell.ok("cat clusters/ha/data/volumes/pvc-*/file"), "kept");
     assert_eq!(shell.ok("coracle node ls | grep -c stopped"), "1");
@@ -317,12 +564,36 @@ fn a_store_of_the_first_release_has_its_keys() {
 
 #[test]
 fn a_killed_store_and_its_snapshots_have_history_leases_and_users() {
-    for name in ["store-b05d2b5", "store-043d426", "store-1453bcb"] {
-        assert_store(&Fixture::unpack(name));
-    }
+    assert_store(&Fixture::unpack("store-b05d2b5"), &["data"]);
+    assert_store(&Fixture::unpack("store-043d426"), &["data"]);
+    assert_store(&Fixture::unpack("store-1453bcb"), &["data", "stopped"]);
+    assert_store(&Fixture::unpack("store-d8c37d5"), &["taken", "restored"]);
 }
 
-fn assert_store(fixture: &Fixture) {
+#[test]
+fn three_members_of_0_3_resume_and_refuse_one_of_an_earlier_cluster() {
+    isolate_network();
+    let fixture = Fixture::unpack("store-d8c37d5");
+    let start = |number: u16, data_dir: &str| {
+        let client = format!("http://127.0.0.1:{number}2379");
+        let peer = format!("http://127.0.0.1:{number}2380");
+        Process::start(fixture.coracle(&format!(
+            "store --name=m{number} --data-dir={data_dir} --listen-client-urls={client} --advertise-client-urls={client} \
+             --listen-peer-urls={peer} --initial-advertise-peer-urls={peer}"
+        )))
+    };
+    let mut members = [start(1, "m1"), start(2, "m2"), start(3, "m3")];
+    members.iter_mut().for_each(await_member);
+    assert_content(&fixture, 22379);
+    let list = "ctl member list | cut -d, -f1,3 | paste -sd ' '";
+    let listed = fixture.script(12379, list).ok();
+    assert_eq!(fixture.read("facts").trim(), format!("members='{}'", listed.trim()));
+    members[2].end(Signal::SIGTERM);
+    assert_eq!(start(3, "earlier").wait().code(), Some(1));
+}
+
+/// Opens the fixture's snapshots, and these directories of single members.
+fn assert_store(fixture: &Fixture, directories: &[&str]) {
     let ports = free_ports::<2>();
     let peer = format!("http://127.0.0.1:{}", ports[1]);
     let flags =
@@ -331,16 +602,19 @@ fn assert_store(fixture: &Fixture) {
         let restore = format!("ctl snapshot restore {name}.db --data-dir={name} {flags}");
         run(&mut fixture.coracle(&restore), "").ok();
     }
-    let script = |text: &str| fixture.script(ports[0], text);
-    let stopped = Some("stopped").filter(|name| fixture.path(name).exists());
-    for name in ["data", "coracle", "etcd"].into_iter().chain(stopped) {
+    for name in directories.iter().chain(&["coracle", "etcd"]) {
         let _member = start_single_member(fixture.coracle("store"), &fixture.path(name), ports);
-        let reader = "ctl --user=reader:reader-password get";
-        assert_eq!(script(&format!("{reader} k1")).ok(), "k1\nround 3\n");
-        assert!(script(&format!("{reader} last")).err().contains("permission denied"));
-        script("ctl --user=root:root-password auth disable").ok();
-        assert!(script("ctl lease timetolive 1234 --keys").ok().contains("[leased/a size/4096]"));
-        assert!(script("ctl get k1 --rev=5").err().contains("compacted"));
-        assert_eq!(script(HISTORY).ok(), fixture.read("history"));
+        assert_content(fixture, ports[0]);
     }
+}
+
+fn assert_content(fixture: &Fixture, port: u16) {
+    let script = |text: &str| fixture.script(port, text);
+    let reader = "ctl --user=reader:reader-password get";
+    assert_eq!(script(&format!("{reader} k1")).ok(), "k1\nround 3\n");
+    assert!(script(&format!("{reader} last")).err().contains("permission denied"));
+    script("ctl --user=root:root-password auth disable").ok();
+    assert!(script("ctl lease timetolive 1234 --keys").ok().contains("[leased/a size/4096]"));
+    assert!(script("ctl get k1 --rev=5").err().contains("compacted"));
+    assert_eq!(script(HISTORY).ok(), fixture.read("history"));
 }
