@@ -8,3 +8,6 @@ pub mod image;
 mod metrics;
 mod ports;
 mod private;
+
+// Only libcontainer calls it. Its header tells why this crate has to name it.
+use pathrs as _;
