@@ -30,19 +30,15 @@ fn imitate_old_kernel() {
 }
 
 #[test]
-fn an_old_kernel_is_named_and_the_last_line_tells_of_simulated_pods() {
+fn an_old_kernel_is_named_and_runs_only_simulated_pods() {
     let shell = Shell::new();
     imitate_old_kernel();
     let report = shell.run("coracle doctor");
     assert!(report.code == Some(1) && report.stdout.contains("Linux 5.12"), "{report:?}");
-    for flags in ["--runtime containers", "--isolated"] {
+    for flags in ["", "--nodes 2", "--runtime containers", "--isolated", "--isolated-if-new"] {
         shell.refuses(&format!("coracle up -d --cluster real {flags}"), "Linux 5.12");
     }
-    for line in ["coracle up -d", "coracle down; coracle start"] {
-        let output = shell.ok(line);
-        let last = output.lines().next_back().expect("some output");
-        assert!(output.contains("Linux 5.12") && last.contains("SIMULATED"), "{output}");
-    }
+    shell.ok("coracle up -d --runtime hollow; coracle down; coracle start");
     let report = shell.ok("coracle doctor --host-only");
     assert!(report.contains("Linux 5.12"), "{report}");
 }

@@ -194,7 +194,7 @@ fn an_ephemeral_cluster_without_root_leaves_nothing() {
 
 /// The kernel refuses user namespaces to processes with another root directory than the system's.
 #[test]
-fn where_the_kernel_refuses_pods_are_simulated() {
+fn where_the_kernel_refuses_pods_are_simulated_only_on_request() {
     let installed = Installed::new();
     let home = tempfile::tempdir().expect("a temporary directory can be made");
     give_to_nobody(home.path());
@@ -210,18 +210,16 @@ fn where_the_kernel_refuses_pods_are_simulated() {
         command.arg(installed.binary()).arg(home.path()).arg(runtime);
         command
     };
-    let refusal = run(&mut command("containers"), "").err();
-    assert!(refusal.contains("the kernel refuses a user namespace"), "{refusal}");
-
-    let cluster = Process::start(command("auto"));
-    let note = until("the note", || {
-        let line = cluster.next_line().expect("a running cluster");
-        line.strip_prefix("note: ").map(str::to_owned).ok_or(line)
-    });
-    for part in ["pods are only simulated", "the kernel refuses a user namespace"] {
-        assert!(note.contains(part), "{note}");
+    for runtime in ["auto", "containers"] {
+        let refusal = run(&mut command(runtime), "").err();
+        for part in ["the kernel refuses a user namespace", "--runtime hollow"] {
+            assert!(refusal.contains(part), "{refusal}");
+        }
+        let has_fix = refusal.contains("`sudo ") || refusal.contains("`docker run --privileged");
+        assert!(has_fix, "{refusal}");
     }
-    assert!(note.contains("`sudo ") || note.contains("`docker run --privileged"), "{note}");
+    let cluster = Process::start(command("hollow"));
+    assert!(cluster.take(1)[0].starts_with("ready in"));
 }
 
 #[test]

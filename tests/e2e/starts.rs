@@ -119,7 +119,7 @@ fn a_missing_or_damaged_archive_is_loaded_once_it_is_mended() {
 
 /// Needs root.
 #[test]
-fn pods_are_not_simulated_unasked_on_a_server_or_where_they_were_real() {
+fn no_role_simulates_pods_on_a_host_without_containers() {
     let shell = Shell::new();
     shell.ok("coracle up -d; coracle down");
     let without_memory =
@@ -132,17 +132,40 @@ fn pods_are_not_simulated_unasked_on_a_server_or_where_they_were_real() {
     shell.ok("mkdir agent; cp /var/lib/coracle/format agent; touch agent/bootstrap.kubeconfig");
     for line in [
         "coracle up",
+        "coracle up --data-dir first",
+        "coracle up -d --cluster several --nodes 3",
+        "coracle cluster create named",
         "coracle server --data-dir new",
         "coracle agent --data-dir agent",
         "NOTIFY_SOCKET=/run/none coracle up --data-dir service",
     ] {
         let told = refusal(line);
         assert!(
-            told.contains("cgroup_enable=memory") && told.ends_with("status 1"),
+            told.contains("cgroup_enable=memory")
+                && told.contains("--runtime hollow")
+                && told.ends_with("status 1"),
             "{line}: {told}"
         );
     }
-    shell.refuses("timeout 60 coracle up --nodes 2", "has had real pods");
+}
+
+/// Needs root.
+#[test]
+fn several_nodes_are_real_unless_their_cluster_has_only_simulated() {
+    let shell = Shell::new();
+    let runtimes = |start: &str| {
+        let field = "{.items[*].status.nodeInfo.containerRuntimeVersion}";
+        shell.ok(&format!(
+            "coracle {start} >&2; kubectl get nodes -o 'jsonpath={field}' | sed 's/:[^ ]*//g'"
+        ))
+    };
+    assert_eq!(runtimes("up -d --cluster real --nodes 2"), "coracle coracle");
+    shell.ok("coracle rm --force real; coracle up -d --runtime hollow");
+    assert_eq!(runtimes("up -d --nodes 2 --max-pods 7").split(' ').next(), Some("hollow"));
+    assert!(shell.ok("coracle up -d --nodes 2 --max-pods 7").contains("runs already"));
+    assert!(shell.ok("coracle cluster set coracle --unset runtime").contains("--runtime=hollow"));
+    shell.ok("coracle cluster set coracle -- --runtime containers --nodes 1");
+    tests::eventually("one real node", || runtimes("up -d") == "coracle");
 }
 
 /// Needs root.

@@ -7,15 +7,13 @@ use local::exit::Usage;
 use local::identity::has_run;
 use local::isolated::Isolated;
 use local::nodes::Roster;
-use run_process::host::rootless::{self, Abilities};
 use settings::cluster::Settings;
 use settings::cluster::isolation::IsolationOptions;
 use settings::{Record, key};
 
 const DEFAULT_PREFIX: &str = "coracle";
 
-/// The settings as the directory has them: with `--isolated`, or without any flag of isolation. Must be called
-/// before any thread exists.
+/// The settings as the directory has them: with `--isolated`, or without any flag of isolation.
 pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
     let mut record = record.clone();
     let options: Settings = record.settings()?;
@@ -28,8 +26,7 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
             data_dir.display()
         ))),
         true => roster.isolated.is_some(),
-        // Where no container runs, a cluster that has not asked for them simulates its pods.
-        false => options.isolation.isolated || options.is_isolated() && can_run_containers(),
+        false => options.is_isolated(),
     };
     if options.isolation.isolated_if_new && !is_isolated && options.network.cni().is_some() {
         bail!(Usage(
@@ -39,9 +36,7 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
         ));
     }
     if options.isolation.isolated_if_new && !is_isolated && !has_run && !options.is_simulated() {
-        tracing::warn!(
-            "the nodes are not isolated: with these settings, or on this host, they cannot be"
-        );
+        tracing::warn!("the nodes are not isolated: with these settings they cannot be");
     }
     // What a first start has left that failed.
     if !has_run && roster.isolated.take().is_some() {
@@ -53,16 +48,6 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
         false => record.values.retain(|name| !name.belongs_to::<IsolationOptions>()),
     }
     Ok(record)
-}
-
-fn can_run_containers() -> bool {
-    match rootless::is_root() {
-        true => rootless::attempt(|| {
-            container_runtime::containers::check().map_err(|error| error.to_string())
-        })
-        .is_ok(),
-        false => Abilities::expected().is_ok(),
-    }
 }
 
 /// The roster for this start. A new value of `--nodes` adds the nodes that are missing, and removes none.

@@ -51,6 +51,7 @@ mod role;
 pub mod scheduler;
 #[cfg(feature = "node")]
 pub mod server;
+mod simulation;
 pub mod switches;
 pub mod test_cluster;
 pub mod tls;

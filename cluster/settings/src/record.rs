@@ -176,7 +176,7 @@ impl Record {
         Ok(record)
     }
 
-    /// `Auto` if the host decides.
+    /// `Auto` if no setting names or implies a runtime.
     pub fn runtime(&self) -> RuntimeKind {
         match self
             .values
@@ -190,7 +190,6 @@ impl Record {
             RuntimeKind::Auto if self.values.has(key!("isolated-if-new")) => {
                 RuntimeKind::Containers
             }
-            RuntimeKind::Auto if self.nodes() > 1 => RuntimeKind::Hollow,
             kind => kind,
         }
     }

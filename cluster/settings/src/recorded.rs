@@ -27,6 +27,9 @@ struct File {
     variables: Option<Vec<String>>,
     #[serde(default)]
     secrets: Vec<String>,
+    /// False in a record of 0.3.0 or earlier, whose pods may be simulated although no setting says so.
+    #[serde(default)]
+    names_simulation: bool,
 }
 
 /// The settings of a directory's last successful start or restore, with paths for the directory's present place.
@@ -66,7 +69,7 @@ impl Recorded {
             "the cluster's settings are not known; start it with its flags, which records them again",
         )?;
         ensure!(file.format == FORMAT, "{} is of a later release; use that one", name.display());
-        let File { pid, mut record, relative, variables, secrets, .. } = file;
+        let File { pid, mut record, relative, variables, secrets, names_simulation, .. } = file;
         let named_place = record.values.get(key!("data-dir")).map(PathBuf::from);
         let place = named_place.or_else(|| data_dir::default_path().ok());
         let former_place = place.filter(|place| !files::is_same(place, data_dir));
@@ -75,6 +78,9 @@ impl Recorded {
             let relative = relative.unwrap_or_else(|| record.values.relative_to(former));
             record.values.overlay(relative.anchored_in(&present));
             record.values.set(key!("data-dir"), Kind::Directory, present.display());
+        }
+        if !names_simulation {
+            record.name_former_simulation(data_dir);
         }
         Ok(Self { record, pid, variables, secrets, former_place })
     }
@@ -95,6 +101,7 @@ impl Record {
             relative: Some(record.values.relative_to(place)),
             variables: Some(record.names_from_environment()),
             secrets,
+            names_simulation: true,
             record,
         };
         let text = serde_json::to_vec_pretty(&file)?;

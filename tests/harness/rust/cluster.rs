@@ -62,7 +62,8 @@ pub fn give_to_nobody(directory: &Path) {
 #[derive(Clone, Debug)]
 pub struct Up {
     runtime: &'static str,
-    address: &'static str,
+    /// `None` leaves out `--bind-address`.
+    address: Option<&'static str>,
     /// Path of the binary for `nobody`, who runs the cluster then.
     rootless: Option<PathBuf>,
     is_ephemeral: bool,
@@ -74,7 +75,7 @@ impl Up {
     fn with(runtime: &'static str) -> Self {
         Self {
             runtime,
-            address: "127.0.0.1",
+            address: Some("127.0.0.1"),
             rootless: None,
             is_ephemeral: false,
             extra: Vec::new(),
@@ -95,7 +96,7 @@ impl Up {
         Self::with("containers")
     }
 
-    /// Containers if possible, else simulated pods.
+    /// The default runtime, which is containers unless a flag implies another.
     pub fn auto() -> Self {
         isolate_network();
         Self::with("auto")
@@ -114,7 +115,13 @@ impl Up {
 
     /// Listens on all addresses: for tests in a network of their own.
     pub fn on_all_addresses(mut self) -> Self {
-        self.address = "0.0.0.0";
+        self.address = Some("0.0.0.0");
+        self
+    }
+
+    /// Listens where `up` does without `--bind-address`.
+    pub fn on_default_address(mut self) -> Self {
+        self.address = None;
         self
     }
 
@@ -144,7 +151,8 @@ impl Up {
                 command
             }
         };
-        command.args(["up", "--bind-address", self.address, "--runtime", self.runtime]);
+        command.args(["up", "--runtime", self.runtime]);
+        command.args(self.address.iter().flat_map(|address| ["--bind-address", address]));
         command.args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"]);
         if self.is_ephemeral {
             command.arg("--ephemeral").env("TMPDIR", data_dir);

@@ -92,11 +92,13 @@ class Cell:
     def _in_container(self, machine: Machine) -> None:
         flags = {"container-user": "--privileged --user user", "container-root": "--privileged"}.get(self.account, "")
         machine.run("root", f"sh -s -- {flags}", (GUEST / "runner").read_bytes(), PREPARE_TIMEOUT)
-        with self._cluster(machine, "", "sudo docker exec runner", "") as cluster:
-            if cluster and self.account == "container-unprivileged":
-                self._check_all(cluster, [checks.explained_simulation])
-            elif cluster:
-                self._first_steps(cluster)
+        prefix = "sudo docker exec runner"
+        if self.account == "container-unprivileged":
+            self.check("explained refusal", partial(checks.explained_refusal, machine, prefix))
+        else:
+            with self._cluster(machine, "", prefix, "") as cluster:
+                if cluster:
+                    self._first_steps(cluster)
         machine.log_out("root", CONTAINER_SSH_PORT)
         machine.run("root", 'kill "$(cat /run/runner.pid)" && docker rm --force runner')
 
@@ -137,7 +139,10 @@ class Cell:
             cluster = Cluster(machine, terminal, prefix, port)
             before = terminal.cgroup()
             self.log(f"The terminal's cgroup: {before}")
-            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up{self.node_flags}\n")
+            # Root's node port is checked from another host.
+            is_open = self.account.endswith("root") and not self.account.startswith("isolated-")
+            flags = self.node_flags + (" --bind-address 0.0.0.0" if is_open else "")
+            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up{flags}\n")
             failures = len(self.failed)
             started = self.check(label + "start", cluster.connect)
             yield cluster if started else None

@@ -46,22 +46,26 @@ def real_pods(cluster: Cluster) -> None:
         raise Failure(notes[0])
 
 
-def explained_simulation(cluster: Cluster) -> None:
-    """A note says that pods are simulated, and it or the log line that it points to names the cause."""
-    notes = [note for note in cluster.notes() if "simulated" in note]
-    if not notes:
-        raise Failure("no note says that pods are simulated")
-    said = "\n".join(notes + re.findall(r"runtime: hollow.*", cluster.terminal.text()))
-    if not any(cause in said for cause in ("namespace", "cgroup", "privileged", "CAP_SYS_ADMIN")):
-        raise Failure(f"no cause is named: {said}")
+def refusal(machine: Machine, prefix: str) -> str:
+    """The output of a start that has to fail, and to name the flag for simulated pods."""
+    output = machine.run("user", f"! {prefix} coracle up -d 2>&1")
+    if "--runtime hollow" not in output:
+        raise Failure(output)
+    return output
+
+
+def explained_refusal(machine: Machine, prefix: str) -> None:
+    """Where containers cannot run, the start fails and names the cause."""
+    output = refusal(machine, prefix)
+    if not any(cause in output for cause in ("namespace", "cgroup", "privileged", "CAP_SYS_ADMIN")):
+        raise Failure(f"no cause is named: {output}")
 
 
 def allowed_by_one_command(machine: Machine) -> None:
-    """Without user namespaces, the last line tells of simulated pods. Runs the command that a note names."""
-    output = machine.run("user", "coracle up -d 2>&1")
-    machine.run("user", "coracle rm --force")
+    """Without user namespaces, the start fails. Runs the command that its message names."""
+    output = refusal(machine, "")
     command = re.search(r"(sudo sysctl -w [\w.]+=\d+|echo 'abi .*/coracle-local)", output)
-    if not command or "SIMULATED" not in output.splitlines()[-1]:
+    if not command:
         raise Failure(output)
     machine.run("user", command[1])
 

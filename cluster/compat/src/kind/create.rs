@@ -51,7 +51,7 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// With `auto`, a host that cannot run containers would simulate them, and tests would pass for nothing.
+/// With simulated pods, tests that were written for kind would pass for nothing.
 fn with_real_pods(mut flags: Values) -> anyhow::Result<Values> {
     match flags.get(key!("runtime")) {
         None | Some("auto") => flags.set(key!("runtime"), Kind::Plain, "containers"),

@@ -162,6 +162,15 @@ pub fn has_stale_settings(path: &Path) -> bool {
     fs::read(path.join(LOCK)).is_ok_and(|text| matches!(text[..], [.., b'0'..=b'9', b'\n']))
 }
 
+/// The file in the runtime directory that every node with containers writes, and keeps after its stop.
+pub const POD_NETWORK: &str = "network.json";
+
+/// True if the node of the data directory `path` has run containers, or if that cannot be told.
+pub fn has_run_containers(path: &Path) -> bool {
+    let runtime = runtime_path(path);
+    [POD_NETWORK, "sandboxes"].iter().any(|name| runtime.join(name).try_exists().unwrap_or(true))
+}
+
 /// Runs a `start` that may be an earlier release's, and leaves `settings.json` only if it still holds.
 pub fn start_any_release(
     path: &Path,

@@ -18,7 +18,7 @@ use store::snapshot::SnapshotFormat;
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
 use super::registry::{RegistryBackup, RegistryContent};
 use super::snapshot::{Accept, Freshness};
-use super::unpacked::TOKEN_KEY;
+use super::unpacked::{Findings, TOKEN_KEY};
 use super::{Contents, Unpacked, inputs, pull_records, snapshot};
 use crate::cluster::Cluster;
 use crate::{repository, volumes};
@@ -130,7 +130,7 @@ impl Backup {
             true => plan_volumes(&mut unpacked, extras)?,
             false => volumes::Plan::default(),
         };
-        let (owner, local_volumes) =
+        let Findings { owner, local_volumes, .. } =
             match Progress::during("checking the backup", || unpacked.check()) {
                 Err(error) if extras.allow_incomplete => {
                     eprintln!(
@@ -138,7 +138,7 @@ impl Backup {
                         local::output::error_text(&error)
                     );
                     unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
-                    unpacked.open().map(|(owner, trial)| (owner, trial.local_volumes))?
+                    unpacked.open().map(|(owner, trial)| Findings::from_trial(owner, &trial))?
                 }
                 checked => checked.context(Failure::new(
                     Cause::IncompleteBackup,

@@ -41,6 +41,8 @@ pub struct Trial {
     pub uid: Option<String>,
     /// The number of local volumes. An encrypted PersistentVolume counts, because it may be one.
     pub local_volumes: usize,
+    /// True if all Nodes are known to simulate their pods; `None` if there is no Node.
+    pub are_nodes_simulated: Option<bool>,
     prefix: String,
     encrypted: Vec<PutRequest>,
     definitions: Vec<PutRequest>,
@@ -95,6 +97,10 @@ impl Trial {
             let is_local =
                 volume.is_none_or(|volume| objects::local_volume::host(&volume).is_some());
             self.local_volumes += usize::from(is_local);
+        }
+        if key.starts_with("/registry/minions/") && self.are_nodes_simulated != Some(false) {
+            let node = resources::resource::decode_stored(&object.value);
+            self.are_nodes_simulated = Some(node.is_ok_and(|node| diagnosis::is_simulated(&node)));
         }
         if let Some(rest) = object.value.strip_prefix(super::contents::BEHIND_KMS) {
             self.behind_kms += 1;

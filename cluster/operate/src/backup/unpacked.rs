@@ -31,6 +31,21 @@ pub struct Unpacked {
     pub volumes: BTreeSet<String>,
 }
 
+/// What the opening of a backup has shown.
+pub struct Findings {
+    pub owner: Owner,
+    pub local_volumes: usize,
+    /// True if the cluster had nodes, and none of them ran containers.
+    pub is_simulated: bool,
+}
+
+impl Findings {
+    pub fn from_trial(owner: Owner, trial: &Trial) -> Self {
+        let is_simulated = trial.are_nodes_simulated == Some(true);
+        Self { owner, local_volumes: trial.local_volumes, is_simulated }
+    }
+}
+
 impl Unpacked {
     pub fn new(manifest: Manifest, root: &Path) -> anyhow::Result<Self> {
         let data = std::path::absolute(root.join(DATA))?;
@@ -124,8 +139,8 @@ impl Unpacked {
         Ok((Owner { uid, authority: files::sha256_of_file(&self.data.join(AUTHORITY))? }, trial))
     }
 
-    /// Opens all objects with nothing but the backup's own files. Returns the owner and the number of local volumes.
-    pub fn check(&self) -> anyhow::Result<(Owner, usize)> {
+    /// Opens all objects with nothing but the backup's own files.
+    pub fn check(&self) -> anyhow::Result<Findings> {
         let gaps = &self.manifest.inputs.gaps;
         ensure!(gaps.is_empty(), "{}", gaps.join("; "));
         let copies = self.manifest.inputs.copies.iter().map(PathBuf::as_path);
@@ -133,9 +148,9 @@ impl Unpacked {
             ensure!(self.data.join(name).exists(), Fault::Missing(name.display().to_string()));
         }
         let (owner, trial) = self.open()?;
-        let local_volumes = trial.local_volumes;
+        let findings = Findings::from_trial(owner, &trial);
         trial.decrypt(&self.encryption_config())?;
-        Ok((owner, local_volumes))
+        Ok(findings)
     }
 
     /// The settings for `data_dir`. The files that name others are changed to fit.

@@ -206,7 +206,6 @@ fn resolve(config: Option<&Path>, flags: &[String], host: &Host) -> anyhow::Resu
 fn announce(cluster: &Cluster, started: &Started) {
     let lines = [started.access(), started.notes.clone()].concat();
     println!("cluster {} runs at {}\n{}", cluster.title(), started.url, lines.join("\n"));
-    started.warn_of_simulation();
 }
 
 impl Change {
@@ -248,6 +247,7 @@ impl Change {
         let mut resolved = resolve(self.config.as_deref(), &self.flags, host)?;
         resolved.prepare(Some(&cluster.local))?;
         flags.overlay(resolved.record.values);
+        let flags = cluster.keeping_simulation(flags);
         let outcome = (cluster.local.is_running(), cluster.change(&flags)?);
         let flags = flags.words();
         match outcome {

@@ -170,7 +170,7 @@ impl Cluster {
         Ok(values)
     }
 
-    /// Adds the cluster's protections that `given` does not name, and says so.
+    /// Adds the cluster's protections and its simulation if `given` does not name them, and says so.
     pub(super) fn protected(&self, given: Values) -> anyhow::Result<Values> {
         // A start with flags is the way out of a damaged `cluster.json`, so the record then stands in.
         let last = self.settings().and_then(|saved| self.values(&saved));
@@ -185,7 +185,20 @@ impl Cluster {
             );
         }
         values.overlay(given);
-        Ok(values)
+        Ok(self.keeping_simulation(values))
+    }
+
+    /// Adds `--runtime hollow` where the start would, and says so. Its absence would count as a change.
+    pub(super) fn keeping_simulation(&self, values: Values) -> Values {
+        let record = Record { role: Role::Up, values };
+        let Some(kept) = record.keeping_simulation(&self.local.data_dir) else {
+            return record.values;
+        };
+        eprintln!(
+            "note: cluster {} keeps its simulated pods; --runtime containers gives it real ones",
+            self.title()
+        );
+        kept.values
     }
 
     /// The change from `old` to `new` in words; `None` if there is none.

@@ -52,13 +52,6 @@ pub struct Started {
 }
 
 impl Started {
-    /// To be called after all other output of a start.
-    pub(super) fn warn_of_simulation(&self) {
-        if let Some(line) = run::checkup::simulation_warning(&self.notes) {
-            println!("{line}");
-        }
-    }
-
     /// The lines that tell how kubectl reaches the cluster.
     pub(super) fn access(&self) -> Vec<String> {
         let told = |file: &PathBuf| {

@@ -280,5 +280,4 @@ fn announce(cluster: &Cluster, started: &Started) {
         _ => format!("{} runs kubectl on it.\n", cluster.command("kubectl")),
     };
     println!("{kubectl}{status} shows its state, {down} stops it, and {rm} deletes it.");
-    started.warn_of_simulation();
 }

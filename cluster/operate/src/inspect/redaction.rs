@@ -34,7 +34,7 @@ const KEPT_MESSAGES: &str = "BackOff ContainersNotInitialized ContainersNotReady
     CreateContainerConfigError DeadlineExceeded ErrImageNeverPull ErrImagePull Evicted FailedAttachVolume \
     FailedBinding FailedCreatePodSandBox FailedMount FailedScheduling ImagePullBackOff InvalidImageName Killing \
     KubeletHasDiskPressure KubeletHasInsufficientMemory KubeletNotReady KubeletReady NodeNotReady \
-    NodeStatusUnknown PodsSimulated ProvisioningFailed Pulled Pulling RangeOverlapsRoute ScalingReplicaSet \
+    NodeStatusUnknown ProvisioningFailed Pulled Pulling RangeOverlapsRoute ScalingReplicaSet \
     Scheduled Started SuccessfulCreate SuccessfulDelete Unschedulable";
 /// Endings of the flags whose values are kept.
 const KEPT_FLAGS: &str = "-dir -file -path -port -address -cidr -range -name -level -format -ip -san -mode \

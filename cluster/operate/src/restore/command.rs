@@ -169,17 +169,15 @@ fn restore_backup(
         let mut staging = Staging::begin(path)?;
         manifest.volumes.then(|| staging.expect_volumes(manifest)).transpose().map(|_| staging)
     };
-    // Returns the error of a backup that is restored nevertheless.
+    // The inner error is that of a backup that is restored nevertheless.
     let check = |unpacked: &Unpacked| match Progress::during("checking the backup", || {
         unpacked.check()
     }) {
         // Earlier releases left out files, which their users may still have.
         Err(error) if *allow_incomplete || manifest.settings.is_none() && error.is::<Fault>() => {
-            Ok(Some(error))
+            Ok(Err(error))
         }
-        checked => {
-            checked.map(|_| None).context("the backup is not restored without --allow-incomplete")
-        }
+        checked => checked.map(Ok).context("the backup is not restored without --allow-incomplete"),
     };
     // Pods use the directories that are replaced.
     let mut has_pods = (manifest.volumes || manifest.images) && data_dir::exists(path);
@@ -201,10 +199,15 @@ fn restore_backup(
         let progress = Progress::start("unpacking the backup");
         staging.unpack(&mut progress.count(stream))
     })?;
-    if let Some(error) = check(&unpacked)? {
-        eprintln!("warning: the backup is incomplete: {}", local::output::error_text(&error));
+    let findings = check(&unpacked)?.inspect_err(|error| {
+        eprintln!("warning: the backup is incomplete: {}", local::output::error_text(error));
+    });
+    let mut record = unpacked.settle(path)?;
+    // The settings of 0.3.0 and earlier need not say so.
+    if findings.is_ok_and(|findings| findings.is_simulated) && manifest.settings.is_some() {
+        record = record.as_simulated().unwrap_or(record);
     }
-    let mut record = prepare(&staging, &unpacked, cluster)?;
+    let mut record = prepare(&staging, &unpacked, cluster, record)?;
     if has_pods {
         staging.stop_pods()?;
     }
@@ -270,9 +273,13 @@ fn note_lost_settings(replaced: Option<Recorded>, restored: &Record, manifest: &
 }
 
 /// Completes the new data directory. Returns its settings.
-fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow::Result<Record> {
+fn prepare(
+    staging: &Staging,
+    unpacked: &Unpacked,
+    cluster: &Cluster,
+    mut record: Record,
+) -> anyhow::Result<Record> {
     let (Unpacked { manifest, snapshot, .. }, path) = (unpacked, &cluster.local.data_dir);
-    let mut record = unpacked.settle(path)?;
     if manifest.settings.is_none() && record.values.names().all(|name| name == key!("node-name")) {
         eprintln!(
             "note: the backup has no settings; check that the command below has the cluster's flags"

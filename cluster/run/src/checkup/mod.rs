@@ -14,4 +14,4 @@ pub mod ports;
 pub mod proxies;
 pub mod routes;
 
-pub use self::notes::{follow_routes, notes, obstacle, simulation_note, simulation_warning};
+pub use self::notes::{follow_routes, notes, obstacle, require_containers};

@@ -12,8 +12,6 @@ use crate::traces::PodNetwork;
 /// Interval at which the host's routes are read again: a VPN connects at any time.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(30);
 
-const SIMULATED: &str = "pods are only simulated, so nothing answers at their addresses";
-
 /// For a node that runs containers.
 pub fn notes(data_dir: &Path) -> Vec<String> {
     let proxy = proxies::check(&|name| std::env::var(name).ok());
@@ -25,26 +23,23 @@ pub fn notes(data_dir: &Path) -> Vec<String> {
     findings.filter_map(|finding| finding.note()).collect()
 }
 
-/// Note and node event if pods are simulated because this host cannot run containers.
-pub fn simulation_note() -> String {
-    format!("{SIMULATED}; {}", obstacle())
-}
-
-/// The last line of a start whose `notes` tell of that fallback. Users read the end, and would take the cluster for
-/// a real one.
-pub fn simulation_warning(notes: &[String]) -> Option<&'static str> {
-    notes.iter().any(|note| note.contains(SIMULATED)).then_some(
-        "warning: pods are only SIMULATED, because containers cannot run here; the note above has the fix",
-    )
+/// Fails with the [`obstacle`] if this process cannot run containers.
+pub fn require_containers() -> anyhow::Result<()> {
+    find_obstacle().map_or(Ok(()), |cause| Err(anyhow::Error::msg(cause)))
 }
 
 /// The reason for which this process cannot run containers, with its fix.
 pub fn obstacle() -> String {
-    let cause = kernel::too_old()
+    find_obstacle()
+        .unwrap_or_else(|| "`coracle doctor` tells why containers cannot run here".to_owned())
+}
+
+fn find_obstacle() -> Option<String> {
+    let finding = kernel::too_old()
         .or_else(|| rootless::refusal().map(containers::refused))
-        .or_else(containers::of_root);
-    let cause = cause.and_then(|cause| cause.note());
-    cause.unwrap_or_else(|| "`coracle doctor` tells why containers cannot run here".to_owned())
+        .or_else(containers::of_root)?;
+    let cause = finding.note().unwrap_or(finding.message);
+    Some(format!("{cause}; --runtime hollow simulates pods, and needs nothing of the host"))
 }
 
 /// Calls `warn` for each overlap that a new route of the host brings. Does not end.

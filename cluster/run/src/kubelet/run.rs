@@ -38,9 +38,7 @@ use super::serving::Serving;
 use super::tunnels::{Tunnels, api_beyond_nat};
 use crate::node::kubelet_ports::{health_listener, serve_health, with_ipv6};
 use crate::node::overlay::Overlay;
-use crate::node::plan::{
-    HOLLOW_NETWORK, NodePlan, Owner, check_runtime, containers_node, runtime_kind,
-};
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, check_runtime, containers_node, runtime_kind};
 use crate::node::ports::Exposure;
 use crate::node::service_proxy::ProxyPorts;
 use crate::node::{dns_port, loopback_api};
@@ -73,7 +71,7 @@ pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
         options.node_ip = options.network.interface_address()?;
     }
     let options = &options;
-    check_runtime(options.containers.kind(options.runtime), &options.root_dir.join("runtime"))?;
+    check_runtime(options.containers.kind(options.runtime))?;
     run_process::host::runtime::serve(serve(options, joining))
 }
 
@@ -385,7 +383,7 @@ impl Node<'_> {
     async fn plan(&self, client: &Client) -> anyhow::Result<NodePlan> {
         let Options { containers, network, .. } = self.options;
         let runtime_dir = self.options.root_dir.join("runtime");
-        match runtime_kind(containers.kind(self.options.runtime), Owner::Host, &runtime_dir)? {
+        match runtime_kind(containers.kind(self.options.runtime))? {
             kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
                 let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
                 let spec =

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use client::Connector;
-use container_runtime::containers::{self, Containers, ContainersConfig};
-use container_runtime::detect;
+use container_runtime::containers::{Containers, ContainersConfig};
 use ipnet::Ipv4Net;
 use kubelet_lite::hollow::Hollow;
 use kubelet_lite::runtime::Runtime;
@@ -72,64 +71,23 @@ impl NodePlan {
     }
 }
 
-/// The kind of process that a node belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Owner {
-    /// `coracle up`, which shows a new user a cluster on any host.
-    Up,
-    /// A server, an agent, a kubelet, or a service, whose notes nobody reads.
-    Host,
-}
-
-/// Resolves `auto` to a runtime that works on this host. Its refusals are no usage errors, so that a service is
-/// started again: a module or a mount may come later.
-pub fn runtime_kind(
-    requested: RuntimeKind,
-    owner: Owner,
-    runtime_dir: &Path,
-) -> anyhow::Result<RuntimeKind> {
-    let choice = choose(requested, owner, runtime_dir)?;
-    tracing::info!("{}", choice.line);
-    Ok(choice.kind)
+/// Resolves `auto`, and refuses containers on a host that cannot run them. The refusal is no usage error, so that a
+/// service is started again: a module or a mount may come later.
+pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
+    let kind = if requested == RuntimeKind::Auto { RuntimeKind::Containers } else { requested };
+    if kind == RuntimeKind::Containers {
+        checkup::require_containers()?;
+    }
+    Ok(kind)
 }
 
 /// As [`runtime_kind`], for a check before other hosts hear of this one.
-pub fn check_runtime(requested: RuntimeKind, runtime_dir: &Path) -> anyhow::Result<()> {
+pub fn check_runtime(requested: RuntimeKind) -> anyhow::Result<()> {
     // A rootless node joins nobody, and is checked once it has its network.
     if rootless::is_entered() {
         return Ok(());
     }
-    choose(requested, Owner::Host, runtime_dir).map(drop)
-}
-
-fn choose(
-    requested: RuntimeKind,
-    owner: Owner,
-    runtime_dir: &Path,
-) -> anyhow::Result<detect::Choice> {
-    let namespaces = || match rootless::refusal() {
-        Some(reason) => Err(format!("rootless: {reason}")),
-        None => containers::check().map_err(|error| error.to_string()),
-    };
-    let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
-    let overlayfs = || detect::overlayfs().map_err(|error| error.to_string());
-    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &overlayfs)];
-    let choice = detect::choose(requested, &checks)
-        .map_err(|error| anyhow::anyhow!("{error}\n{}", checkup::obstacle()))?;
-    if requested == RuntimeKind::Auto && choice.kind == RuntimeKind::Hollow {
-        let reason = match owner {
-            _ if has_run_pods(runtime_dir) => "this directory has had real pods, so they",
-            Owner::Host => "the pods of a server, an agent or a service",
-            Owner::Up => return Ok(choice),
-        };
-        anyhow::bail!("{}; {reason} are simulated only with --runtime hollow", checkup::obstacle());
-    }
-    Ok(choice)
-}
-
-/// True if the node of this runtime directory has run containers.
-pub fn has_run_pods(runtime_dir: &Path) -> bool {
-    crate::traces::has_pod_network(runtime_dir) || runtime_dir.join("sandboxes").exists()
+    runtime_kind(requested).map(drop)
 }
 
 /// A node that runs real containers, with images and sandboxes in `runtime_dir`.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::copied;
 
-const FILE: &str = "network.json";
+const FILE: &str = local::data_dir::POD_NETWORK;
 
 /// Chosen at the first start and persisted, so that pods that survive a crash keep their addresses.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]

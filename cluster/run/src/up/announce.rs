@@ -49,11 +49,9 @@ impl Announcement<'_> {
 
     /// The facts, and the next steps.
     fn text(&self) -> String {
-        let warning =
-            crate::checkup::simulation_warning(&self.notes).map(|line| format!("{line}\n"));
         let mut text = self.facts();
         if let Some(invitation) = &self.invitation {
-            return text + invitation + &warning.unwrap_or_default();
+            return text + invitation;
         }
         text.push_str("\nPaste the export line into another terminal, then try:\n");
         let kubectl = local::kubectl::command();
@@ -69,7 +67,6 @@ impl Announcement<'_> {
             true => "Ctrl-C stops the cluster; the same command starts it again with its data.\n",
             false => "Ctrl-C stops the cluster and deletes its data.\n",
         });
-        text.extend(warning);
         text
     }
 }

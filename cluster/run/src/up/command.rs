@@ -79,6 +79,9 @@ fn share_images(options: &Settings, data_dir: &DataDir, place: Option<&std::path
 
 pub fn run(record: &settings::Record, renew_contexts: RenewContexts) -> anyhow::Result<()> {
     let started = Instant::now();
+    // Before the first check of the settings, which allows more nodes if they are simulated.
+    let kept = record.data_dir().ok().and_then(|path| record.keeping_simulation(&path));
+    let record = kept.as_ref().unwrap_or(record);
     let data_dir = DataDir::open(&Settings::of(record)?)?;
     if !inside::is_inside() {
         settings::cluster::volume_disks::take_mounted(data_dir.path(), record)?;

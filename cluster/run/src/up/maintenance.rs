@@ -36,18 +36,8 @@ impl Maintenance {
         data_dir: &DataDir,
         nodes: &Nodes,
     ) -> Vec<String> {
-        let (node, mut notes) = (node_reference(&options.host.name), Vec::new());
-        if nodes.fall_back_to_simulation(options) {
-            let note = crate::checkup::simulation_note();
-            self.events.event_about(
-                node.clone(),
-                EventType::Warning,
-                "PodsSimulated",
-                note.clone(),
-            );
-            notes.push(note);
-        }
-        notes.extend(nodes.notes());
+        let node = node_reference(&options.host.name);
+        let mut notes = nodes.notes();
         if nodes.run_containers() {
             notes.extend(crate::checkup::notes(data_dir.path()));
             let with = (PathBuf::from(data_dir.path()), self.events.clone(), node);

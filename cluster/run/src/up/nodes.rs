@@ -37,7 +37,7 @@ use super::kubelets::{Launcher, MAX_STARTING};
 use super::tls::Tls;
 use crate::node::dns_port;
 use crate::node::kubelet_ports::{health_listener, serve_health, with_ipv6};
-use crate::node::plan::{HOLLOW_NETWORK, NodePlan, Owner, containers_node, runtime_kind};
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
 use crate::traces::{PodNetwork, kubelet_links};
 
 const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
@@ -156,13 +156,10 @@ impl Nodes {
         published: watch::Receiver<Vec<String>>,
     ) -> Self {
         let are_real = plans.iter().any(|plan| plan.is_real);
-        let note = match are_real {
-            true => rootless::is_entered().then(announce::rootless_note),
-            false if plans.is_empty() => None,
-            false if options.is_simulated() => Some(SIMULATED.to_owned()),
-            // This host cannot run containers, which another note tells.
-            false => (options.per_node.need_containers())
-                .then(|| "--publish and --mount have no effect on simulated pods".to_owned()),
+        let note = if are_real {
+            rootless::is_entered().then(announce::rootless_note)
+        } else {
+            (!plans.is_empty()).then(|| SIMULATED.to_owned())
         };
         Self {
             names: plans.iter().map(|plan| plan.name.clone()).collect(),
@@ -295,12 +292,6 @@ impl Nodes {
         self.names.iter().map(String::as_str)
     }
 
-    /// True if pods are simulated although no flag asked for it: this host cannot run containers.
-    pub fn fall_back_to_simulation(&self, options: &Settings) -> bool {
-        let is_automatic = options.runtime == RuntimeKind::Auto && options.nodes == 1;
-        is_automatic && !self.are_real
-    }
-
     pub fn are_hollow(&self) -> bool {
         !self.are_real && !self.names.is_empty()
     }
@@ -369,20 +360,13 @@ async fn plan(
     data_dir: &DataDir,
     cluster: &ControlPlane,
 ) -> anyhow::Result<Vec<NodePlan>> {
-    let requested = match options.containers.kind(options.runtime) {
-        // Scripts rely on that; several real nodes have to be asked for.
-        RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
-        kind => kind,
-    };
     if rootless::is_entered() {
         node_netns::separate(&rootless::network_directory(&data_dir.runtime()))
             .context("cannot create the network of the pods")?;
         apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
     let name = options.host.name.clone();
-    let is_service = local::service::notify::variable().is_some();
-    let owner = if options.host.is_server || is_service { Owner::Host } else { Owner::Up };
-    match runtime_kind(requested, owner, &data_dir.runtime())? {
+    match runtime_kind(options.containers.kind(options.runtime))? {
         RuntimeKind::None => Ok(Vec::new()),
         kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
             // The first node of its cluster has no others to respect.

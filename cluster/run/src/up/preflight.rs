@@ -18,7 +18,6 @@ use settings::server::ServerSettings;
 use settings::{Record, Role};
 
 use super::command::keeping_version;
-use crate::node::plan::has_run_pods;
 use crate::traces::PodNetwork;
 
 /// The settings of a start in `data_dir`, with what the directory has decided for good. It writes only to a directory
@@ -36,14 +35,14 @@ pub fn settle(record: &Record, data_dir: &Path) -> anyhow::Result<Settings> {
         choice::settle(roster, &options)?;
     } else {
         options.host.name = node_name::choose(data_dir, options.node_name.as_deref())?;
-        check_nodes(&options, &roster, data_dir)?;
+        check_nodes(&options, &roster)?;
     }
     Ok(options)
 }
 
 /// Refuses a start of `server` before it marks the directory as a server's, which `up` would not undo.
 pub fn check_server(options: &Settings, data_dir: &Path) -> anyhow::Result<()> {
-    check_nodes(options, &Roster::read(data_dir)?, data_dir)?;
+    check_nodes(options, &Roster::read(data_dir)?)?;
     // The start makes these checks too, which is early enough unless a cluster of `up` is being taken over.
     if local::identity::has_run(data_dir) && !local::data_dir::is_server(data_dir) {
         settings::cluster_file::check_files(options)?;
@@ -98,13 +97,7 @@ pub fn check_change(record: &Record, data_dir: &Path) -> anyhow::Result<()> {
 }
 
 /// Refuses nodes that would not be those that the directory has had.
-fn check_nodes(options: &Settings, roster: &Roster, data_dir: &Path) -> anyhow::Result<()> {
-    let is_automatic = options.containers.kind(options.runtime) == RuntimeKind::Auto;
-    ensure!(
-        !(is_automatic && options.nodes > 1 && has_run_pods(&Entry::Runtime.at(data_dir))),
-        "this cluster has had real pods, and --nodes alone would simulate them: add --runtime containers, or \
-         --runtime hollow"
-    );
+fn check_nodes(options: &Settings, roster: &Roster) -> anyhow::Result<()> {
     ensure!(
         roster.further.is_empty() || options.is_simulated() || options.can_have_further_nodes(),
         "this cluster has additional nodes, which need `coracle up` with the built-in runtime and network: start it \

@@ -20,8 +20,7 @@ pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: Can
     }
 }
 
-/// Starts the controller `hollow` apart from the others, which start before it is known whether this host can
-/// run containers.
+/// Starts the controller `hollow` apart from the others, which also run with real pods.
 pub async fn simulate_add_ons(
     stage: &Stage,
     options: &Settings,

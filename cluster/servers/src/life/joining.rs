@@ -17,7 +17,7 @@ impl Server<'_> {
     /// Tries the flags and their files, before the cluster hears of a new server.
     pub(super) fn check_flags(&self) -> anyhow::Result<()> {
         let options = self.options;
-        check_runtime(options.containers.kind(options.runtime), &self.data_dir.runtime())?;
+        check_runtime(options.containers.kind(options.runtime))?;
         let is_member = Embedded::exists_in(&self.data_dir.store()) && !self.state.has_no_vote;
         if is_member || self.contacts().is_empty() {
             return Ok(());

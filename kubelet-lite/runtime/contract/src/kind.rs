@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RuntimeKind {
-    /// `containers` where the machine allows it, `hollow` otherwise.
+    /// `containers`, unless another setting or the data directory implies another.
     #[default]
     Auto,
     Containers,

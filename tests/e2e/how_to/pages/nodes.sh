@@ -12,5 +12,5 @@ prints coracle-worker 'kubectl get nodes -l ingress-ready=true'
 echo copied >notes.txt
 run 'node cp'
 prints copied 'coracle node exec coracle-worker cat /mnt/notes.txt'
-run '--runtime containers'
+run '--cluster shared --nodes 3'
 printed node-3
