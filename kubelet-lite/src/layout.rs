@@ -3,7 +3,7 @@
 //! ```text
 //! pods/<uid>/volumes/<plugin>/<volume>       pods/<uid>/containers/<name>/<attempt>   (termination log)
 //! pods/<uid>/etc-hosts                       logs/pods/<namespace>_<name>_<uid>/<container>/<attempt>.log
-//! pods/<uid>/evicted.json, shut-down         pods/<uid>/stop.json, run-<container>.json
+//! pods/<uid>/evicted.json, shut-down         pods/<uid>/stop.json, run-<container>.json, post-start-<container>
 //! pods/<uid>/volume-subpaths/<volume>/<container>/<index of the mount>
 //! pods/<uid>/volume-links/<volume>           pods/<uid>/volumeDevices/<plugin>/<PersistentVolume>
 //! seccomp/                                   (profiles of type Localhost)
@@ -107,6 +107,10 @@ impl Layout {
 
     pub fn run_record(&self, uid: &str, container: &str) -> PathBuf {
         self.pod(uid).join(format!("run-{container}.json"))
+    }
+
+    pub fn post_start_mark(&self, uid: &str, container: &str) -> PathBuf {
+        self.pod(uid).join(format!("post-start-{container}"))
     }
 
     pub fn shutdown_record(&self, uid: &str) -> PathBuf {

@@ -13,13 +13,15 @@ pub struct Actual {
     pub sandboxes: Vec<Sandbox>,
     pub containers: Vec<Container>,
     pub restart: Option<Box<Restart>>,
+    /// Id of the container whose postStart hook has not succeeded yet.
+    pub in_post_start: Option<String>,
 }
 
 impl Actual {
     pub fn new(mut sandboxes: Vec<Sandbox>, mut containers: Vec<Container>) -> Self {
         sandboxes.order_by_key(|sandbox| (sandbox.attempt, sandbox.created_at));
         containers.order_by_key(|container| (container.attempt, container.created_at));
-        Self { sandboxes, containers, restart: None }
+        Self { sandboxes, containers, restart: None, in_post_start: None }
     }
 
     /// The same in the light of the pod's restart rules.
@@ -30,6 +32,11 @@ impl Actual {
     /// True for a record from before a restart of all containers.
     pub fn is_superseded(&self, record: &Container) -> bool {
         self.restart.as_ref().is_some_and(|restart| restart.supersedes(record))
+    }
+
+    /// True if the container runs but does not count as started: it is neither probed nor reported as running.
+    pub fn awaits_hook(&self, container: &Container) -> bool {
+        self.in_post_start.as_ref() == Some(&container.id)
     }
 
     pub fn is_empty(&self) -> bool {

@@ -62,6 +62,10 @@ impl Container {
             Some(_) => PullPolicy::IfNotPresent,
         })
     }
+
+    pub fn post_start(&self) -> Option<&Handler> {
+        self.lifecycle.as_ref()?.post_start.as_ref()
+    }
 }
 
 /// An exception from the restart policy for some exit codes.

@@ -163,7 +163,8 @@ pub fn replacements<'a>(pod: &'a Pod, actual: &Actual, plan: &Plan) -> Vec<&'a S
         let (spec, old) = (pod.spec.container(name)?, actual.current(name)?);
         let has_probe = spec.readiness_probe.is_some() || spec.startup_probe.is_some();
         let was_ready = pod.status.container(name)?.ready;
-        (was_ready && !has_probe && actual::is_outdated(old, spec)).then_some(spec)
+        let is_ready_at_once = !has_probe && spec.post_start().is_none();
+        (was_ready && is_ready_at_once && actual::is_outdated(old, spec)).then_some(spec)
     };
     let starts = plan.actions.iter().filter_map(|action| match action {
         Action::StartContainer { name, .. } => Some(replaced(name)),
@@ -236,7 +237,9 @@ fn run_inits(input: Input<'_>, initialised: bool, plan: &mut Plan) -> bool {
         let current = input.actual.current(&spec.name);
         let through = current.is_some_and(|container| match container.state {
             ContainerState::Running => {
-                sidecar && input.probe_results.is_started(&container.id, spec)
+                sidecar
+                    && !input.actual.awaits_hook(container)
+                    && input.probe_results.is_started(&container.id, spec)
             }
             ContainerState::Exited => !sidecar && container.exit_code == 0,
             ContainerState::Created | ContainerState::Unknown => false,

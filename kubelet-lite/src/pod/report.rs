@@ -142,6 +142,9 @@ fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
     // An init container that has done its work counts as ready, and not before.
     let regular_init = actual::runs_before_others(pod, spec);
     match container.state {
+        ContainerState::Running if actual.awaits_hook(container) => {
+            status.state = State::waiting(creating(pod), "its postStart hook has not ended");
+        }
         ContainerState::Running => {
             let started = input.probe_results.is_started(&container.id, spec);
             status.started = Some(started);

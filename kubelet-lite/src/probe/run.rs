@@ -55,8 +55,8 @@ impl Probers {
         }
     }
 
-    /// Starts the probes of running containers and stops all others. Liveness and readiness probes
-    /// start once the container counts as started; a terminating pod has readiness probes only.
+    /// Starts the probes of running containers that are past their postStart hook, and stops all others. Liveness and
+    /// readiness probes start once the container counts as started; a terminating pod has readiness probes only.
     pub fn sync(&mut self, pod: &Arc<Pod>, gone: bool, actual: &Actual) {
         let probed = |spec: &&Container| Kind::ALL.iter().any(|kind| kind.of(spec).is_some());
         if self.tasks.is_empty() && (gone || !pod.spec.all_containers().any(|spec| probed(&spec))) {
@@ -67,7 +67,7 @@ impl Probers {
         let probe_results = self.probe_results();
         for spec in pod.spec.all_containers().filter(|_| !gone) {
             let Some(container) = actual.current(&spec.name) else { continue };
-            if container.state != ContainerState::Running {
+            if container.state != ContainerState::Running || actual.awaits_hook(container) {
                 continue;
             }
             let started = probe_results.is_started(&container.id, spec);

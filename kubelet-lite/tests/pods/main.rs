@@ -13,6 +13,7 @@ mod lifecycle;
 mod logs;
 mod mock_plugin;
 mod node;
+mod post_start;
 mod real;
 mod recorder;
 mod resize;

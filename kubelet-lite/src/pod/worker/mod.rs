@@ -14,6 +14,7 @@
 
 mod causes;
 mod disrupted;
+mod post_start;
 pub(crate) mod resize;
 pub(crate) mod resize_queue;
 mod round;

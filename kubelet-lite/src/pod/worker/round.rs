@@ -202,6 +202,7 @@ impl Worker {
             tracing::warn!(%error, "cannot tell whether the pod has run before");
             return self.pause(RETRY_SECONDS);
         }
+        self.starts.follow_hook(&self.scope, &pod, &mut actual).await;
         if actual.ready_sandbox().is_some() {
             self.stops.leave_record(&self.scope, &pod).await;
         }
@@ -305,8 +306,8 @@ impl Worker {
         plan.actions.is_empty() || plan.actions.iter().any(is_held_up)
     }
 
-    /// True if a ready container has ended for another image that the node has, and no probe stands between
-    /// its start and its readiness. As upstream, no status shows that gap.
+    /// True if a ready container has ended for another image that the node has, and no hook or probe stands
+    /// between its start and its readiness. As upstream, no status shows that gap.
     async fn replaces_at_once(&mut self, pod: &Pod, actual: &Actual, plan: &Plan) -> bool {
         let replacements = plan::replacements(pod, actual, plan);
         for spec in &replacements {

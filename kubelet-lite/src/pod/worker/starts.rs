@@ -1,4 +1,4 @@
-//! Starting a pod's containers: creation, start, postStart hook, and the waits after failures.
+//! Starting a pod's containers: creation, start, and the waits after failures.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -6,18 +6,17 @@ use std::sync::Arc;
 use client::EventType::{Normal, Warning};
 
 use super::causes::{Cause, Causes};
+use super::post_start::PostStart;
 use super::scope::Scope;
-use super::task::Task;
+use crate::checkpoint;
 use crate::pod::actual::Actual;
 use crate::pod::backoff::BackOffs;
-use crate::pod::plan::MIN_GRACE_SECONDS;
 use crate::pod::report::WaitingReason;
 use crate::pod::runs::{Run, runs_once};
 use crate::pod::termination::START_ERROR_CODE;
 use crate::pod::types::{Container as Spec, Pod};
 use crate::provider::{PodProvider, Refusal, Retry};
 use crate::runtime::{Container, ContainerState, Sandbox};
-use crate::{checkpoint, lifecycle};
 
 /// Retry interval after a configuration error: about that of upstream's pod worker.
 const RETRY_SECONDS: i64 = 10;
@@ -35,8 +34,7 @@ pub struct Starts {
     waits: HashMap<String, Wait>,
     /// Containers that were created and failed to start: the runtime's error by container id.
     failed: BTreeMap<String, String>,
-    /// A postStart hook. Until it ends no other container is started, as upstream.
-    hook: Task<()>,
+    hook: PostStart,
     /// Time from which a changed ConfigMap or Secret ends the crash loops again.
     heeds_objects_from: i64,
 }
@@ -94,6 +92,11 @@ impl Starts {
     pub fn next_wake(&self, now: i64) -> Option<i64> {
         let times = self.waits.values().flat_map(|wait| [Some(wait.until), wait.backs_off_at]);
         times.flatten().filter(|time| *time > now).min()
+    }
+
+    /// Notes in `actual` which container waits for its postStart hook.
+    pub async fn follow_hook(&mut self, scope: &Scope, pod: &Arc<Pod>, actual: &mut Actual) {
+        self.hook.follow(scope, pod, actual).await;
     }
 
     pub fn runs_hook(&self) -> bool {
@@ -202,6 +205,8 @@ impl Starts {
             let written = checkpoint::write(layout.run_record(pod.uid(), &spec.name), &run).await;
             written.map_err(|error| Refusal::new("CreateContainerError", error.to_string()))?;
         }
+        let announced = PostStart::announce(scope, pod, spec).await;
+        announced.map_err(|error| Refusal::new("CreateContainerError", error.to_string()))?;
         let started = metrics.call("start_container", runtime.start_container(&id)).await;
         if let Err(error) = started {
             let message = crate::pod::start_error::conceal(spec, error.to_string());
@@ -210,29 +215,8 @@ impl Starts {
             return Err(Refusal { retry: Retry::AsCrashed, ..refusal });
         }
         scope.shared.container_event(pod, &spec.name, Normal, "Started", profile.started);
-        self.post_start(scope, pod, spec, id);
+        self.hook.begin(scope, pod, spec, id);
         Ok(())
-    }
-
-    /// Runs the hook beside the container. If it fails, the container is killed, as upstream.
-    fn post_start(&mut self, scope: &Scope, pod: &Arc<Pod>, spec: &Spec, id: String) {
-        let Some(hook) = spec.lifecycle.as_ref().and_then(|hooks| hooks.post_start.clone()) else {
-            return;
-        };
-        let (Scope { shared, handle }, pod, name) = (scope.clone(), pod.clone(), spec.name.clone());
-        let grace = pod.grace_seconds().max(MIN_GRACE_SECONDS);
-        self.hook.start(async move {
-            if let Err(reason) = lifecycle::run(&shared, &pod, &name, &id, &hook).await {
-                let message = format!("PostStartHook failed: {reason}");
-                shared.container_event(&pod, &name, Warning, "FailedPostStartHook", message);
-                let message = "FailedPostStartHook";
-                shared.container_event(&pod, &name, Normal, "Killing", message);
-                if let Err(error) = shared.config.runtime.stop_container(&id, grace).await {
-                    tracing::warn!(container = name, %error, "container not stopped");
-                }
-                handle.wake();
-            }
-        });
     }
 
     /// Turns `ErrImagePull` into `ImagePullBackOff`.

@@ -74,6 +74,14 @@ impl Case<'_> {
         })
     }
 
+    /// True for a waiting container that has a postStart hook and has been started, but has not ended since.
+    fn runs_hook(&self, status: &Value) -> bool {
+        let id = text(status, "/containerID");
+        !id.is_empty()
+            && id != text(status, "/lastState/terminated/containerID")
+            && container(self.pod, status)["lifecycle"]["postStart"].is_object()
+    }
+
     /// A pod that is not ready, while no container says why.
     pub fn late(&self) -> Option<Finding> {
         let has_sandbox = crate::spec::holds(self.pod, "PodReadyToStartContainers");
@@ -109,11 +117,13 @@ impl Case<'_> {
         // A sandbox is made after the volumes, so with one these warnings are past.
         let event = self.context.event(self.pod, &reasons).filter(|_| !has_sandbox);
         let Some(event) = event else {
-            let message = format!(
-                "not started after {}: it waits for an image or for the node {}",
-                roughly(waited),
-                text(self.pod, "/spec/nodeName")
-            );
+            let awaited = match statuses(self.pod).find(|status| self.runs_hook(status)) {
+                Some(status) => {
+                    format!("the postStart hook of container {}", text(status, "/name"))
+                }
+                None => format!("an image or for the node {}", text(self.pod, "/spec/nodeName")),
+            };
+            let message = format!("not started after {}: it waits for {awaited}", roughly(waited));
             let limit = if has_sandbox { SLOW_PULL } else { STUCK_AFTER };
             return (waited > limit).then(|| self.failed("Pending", &message));
         };
