@@ -17,6 +17,11 @@ pub trait End: AsyncRead + AsyncWrite + Unpin {
         None
     }
 
+    /// The socket that carries the connection, also below TLS. A relay passes a break on by resetting it.
+    fn tcp_socket(&self) -> Option<&TcpStream> {
+        self.bare_socket().map(|(socket, _)| socket)
+    }
+
     fn note_spliced_read(&mut self, _bytes: usize) {}
 
     /// `Pending` if the socket has no room.
@@ -32,9 +37,28 @@ impl End for TcpStream {
 impl End for UnixStream {}
 
 /// Any stream as an end, whose bytes all pass through the process.
-pub struct Buffered<S>(pub S);
+pub struct Buffered<S> {
+    stream: S,
+    socket: fn(&S) -> Option<&TcpStream>,
+}
 
-impl<S: AsyncRead + AsyncWrite + Unpin> End for Buffered<S> {}
+impl<S> Buffered<S> {
+    /// For a stream without a TCP socket of its own, or one that hides it.
+    pub fn new(stream: S) -> Self {
+        Self { stream, socket: |_| None }
+    }
+
+    /// For a stream such as TLS, in which `socket` finds the [`End::tcp_socket`].
+    pub fn over(stream: S, socket: fn(&S) -> Option<&TcpStream>) -> Self {
+        Self { stream, socket }
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> End for Buffered<S> {
+    fn tcp_socket(&self) -> Option<&TcpStream> {
+        (self.socket)(&self.stream)
+    }
+}
 
 impl<S: AsyncRead + Unpin> AsyncRead for Buffered<S> {
     fn poll_read(
@@ -42,7 +66,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Buffered<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, buffer)
+        Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 
@@ -52,7 +76,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Buffered<S> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(context, bytes)
+        Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
     fn poll_write_vectored(
@@ -60,18 +84,18 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Buffered<S> {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write_vectored(context, slices)
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
+        self.stream.is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(context)
+        Pin::new(&mut self.stream).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(context)
+        Pin::new(&mut self.stream).poll_shutdown(context)
     }
 }

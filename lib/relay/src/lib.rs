@@ -8,9 +8,11 @@
 mod direction;
 mod end;
 mod pipe;
+mod reset;
 mod session;
 #[cfg(test)]
 mod session_test;
 
 pub use end::{Buffered, End};
+pub use reset::first_byte;
 pub use session::{relay, relay_lingering};

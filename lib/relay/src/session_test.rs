@@ -1,4 +1,4 @@
-use std::io;
+use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf, duplex};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{Buffered, End, relay, relay_lingering};
+use crate::{Buffered, End, first_byte, relay, relay_lingering};
 
 /// Held by the tests that depend on free pipes, or use them up.
 static PIPES: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
@@ -148,6 +148,88 @@ async fn a_client_that_leaves_ends_an_endless_download() {
     assert!(relay.await.unwrap().is_err());
 }
 
+fn reset(stream: TcpStream) {
+    stream.set_zero_linger().unwrap();
+    drop(stream);
+}
+
+/// The bytes of a stream, and the error that has ended them.
+async fn read_all(stream: &mut TcpStream) -> (Vec<u8>, Option<ErrorKind>) {
+    let mut received = Vec::new();
+    let outcome = stream.read_to_end(&mut received).await;
+    (received, outcome.err().map(|error| error.kind()))
+}
+
+#[tokio::test]
+async fn a_reset_of_either_side_arrives_as_one() {
+    for is_download in [true, false] {
+        let (mut sender, mut receiver, _, _relay) = relayed().await;
+        if is_download {
+            std::mem::swap(&mut sender, &mut receiver);
+        }
+        sender.write_all(b"part").await.unwrap();
+        reset(sender);
+        let expected = (b"part".to_vec(), Some(ErrorKind::ConnectionReset));
+        assert_eq!(read_all(&mut receiver).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_reset_that_a_write_meets_is_passed_on_too() {
+    let (mut client, mut front) = pair().await;
+    let (mut back, server) = pair().await;
+    client.write_all(b"request").await.unwrap();
+    reset(server);
+    front.peek(&mut [0]).await.unwrap();
+    back.readable().await.unwrap();
+    relay(&mut front, &mut back).await.unwrap_err();
+    drop(front);
+    assert_eq!(read_all(&mut client).await.1, Some(ErrorKind::ConnectionReset));
+}
+
+#[tokio::test]
+async fn a_reset_before_the_first_byte_is_passed_on() {
+    let (mut client, front) = pair().await;
+    let (back, server) = pair().await;
+    reset(server);
+    first_byte(&front, &back).await.unwrap_err();
+    drop(front);
+    assert_eq!(read_all(&mut client).await.1, Some(ErrorKind::ConnectionReset));
+}
+
+#[tokio::test]
+async fn a_relay_that_is_dropped_resets_both_sides_also_below_another_layer() {
+    let (mut client, front) = pair().await;
+    let (mut back, mut server) = pair().await;
+    let mut front = Buffered::over(front, |socket| Some(socket));
+    let relaying = tokio::spawn(async move { relay(&mut front, &mut back).await });
+    client.write_u8(7).await.unwrap();
+    server.read_u8().await.unwrap();
+    relaying.abort();
+    for stream in [&mut client, &mut server] {
+        assert_eq!(read_all(stream).await.1, Some(ErrorKind::ConnectionReset));
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_slow_receiver_gets_what_was_sent_before_the_reset() {
+    let (mut client, mut front) = pair().await;
+    let (mut back, server) = pair().await;
+    // Until the client reads, the end of this stays in the relay's socket.
+    let mut queued = 0;
+    front.writable().await.unwrap();
+    while let Ok(bytes) = front.try_write(&[7; 1 << 16]) {
+        queued += bytes;
+    }
+    reset(server);
+    back.readable().await.unwrap();
+    let relaying = async move { relay(&mut front, &mut back).await };
+    let (outcome, (received, end)) = tokio::join!(biased; relaying, read_all(&mut client));
+    assert!(outcome.is_err());
+    assert_eq!((received.len(), end), (queued, Some(ErrorKind::ConnectionReset)));
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_bytes_of_a_side_that_has_left_reach_one_that_still_talks_and_never_closes() {
     let ((mut client, one), (mut server, other)) = (duplex(1000), duplex(8));
@@ -159,7 +241,7 @@ async fn the_bytes_of_a_side_that_has_left_reach_one_that_still_talks_and_never_
         server.read_to_end(&mut read).await.unwrap();
         read
     };
-    let (mut one, mut other) = (Buffered(one), Buffered(other));
+    let (mut one, mut other) = (Buffered::new(one), Buffered::new(other));
     let (outcome, read) = tokio::join!(relay_lingering(&mut one, &mut other), serving);
     assert!(outcome.is_err());
     assert_eq!(read, [7; 1000]);
@@ -169,7 +251,7 @@ async fn the_bytes_of_a_side_that_has_left_reach_one_that_still_talks_and_never_
 async fn a_stream_with_a_buffer_of_its_own_is_flushed() {
     let ((mut client, one), (mut server, other)) = (duplex(64), duplex(64));
     tokio::spawn(async move {
-        relay(&mut Buffered(one), &mut Buffered(tokio::io::BufWriter::new(other))).await
+        relay(&mut Buffered::new(one), &mut Buffered::new(tokio::io::BufWriter::new(other))).await
     });
     client.write_all(b"?").await.unwrap();
     assert_eq!(server.read_u8().await.unwrap(), b'?');

@@ -32,7 +32,7 @@ pub fn run(input: &[u8]) -> Option<()> {
 }
 
 fn repairing(socket: Box<dyn Socket>) -> Box<dyn Socket> {
-    Box::new(relay::Buffered(preface::PrefaceStream::new(socket, Duration::MAX, true)))
+    Box::new(relay::Buffered::new(preface::PrefaceStream::new(socket, Duration::MAX, true)))
 }
 
 pub fn examples() -> Vec<Vec<u8>> {

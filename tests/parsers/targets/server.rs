@@ -50,7 +50,8 @@ pub fn serve(reads: &[&[u8]], filter: Filter) -> Outcome {
     let (receiver, mut sender) = tokio::io::duplex(usize::MAX);
     // The unused half keeps the pipe open after the connection has ended.
     let (receiver, _unused) = tokio::io::split(receiver);
-    let socket = filter(Box::new(relay::Buffered(tokio::io::join(receiver, tokio::io::sink()))));
+    let socket =
+        filter(Box::new(relay::Buffered::new(tokio::io::join(receiver, tokio::io::sink()))));
     let connection = connection(socket, tasks.clone(), seen.clone());
     let closing = is_closed.clone();
     tasks.spawn(async move {
@@ -70,7 +71,7 @@ pub fn serve(reads: &[&[u8]], filter: Filter) -> Outcome {
 pub fn filtered(reads: &[&[u8]], filter: Filter) -> Vec<u8> {
     let (receiver, mut sender) = tokio::io::duplex(usize::MAX);
     let mut socket =
-        filter(Box::new(relay::Buffered(tokio::io::join(receiver, tokio::io::sink()))));
+        filter(Box::new(relay::Buffered::new(tokio::io::join(receiver, tokio::io::sink()))));
     let mut output = Vec::new();
     for read in reads {
         at_once(sender.write_all(read)).expect("the pipe has no limit");

@@ -121,8 +121,8 @@ async fn send_under_either_name(
 /// Copies in both directions until both have ended, or the client's listener ends the connection.
 async fn join(mut upgrade: Upgrade, server: OnUpgrade) {
     let (Ok(client), Ok(server)) = (upgrade.stream().await, server.await) else { return };
-    let mut client = relay::Buffered(client);
-    let mut server = relay::Buffered(TokioIo::new(server));
+    let mut client = relay::Buffered::new(client);
+    let mut server = relay::Buffered::new(TokioIo::new(server));
     tokio::select! {
         _ = relay::relay_lingering(&mut client, &mut server) => {}
         () = upgrade.ended() => {}

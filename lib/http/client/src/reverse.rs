@@ -87,7 +87,8 @@ fn join_connections(stream: Stream, target: SocketAddr) -> Carrier {
         };
         base::task::spawn_for_result(async move {
             local.set_nodelay(true).ok()?;
-            let mut remote = relay::Buffered(TokioIo::new(hyper::upgrade::on(request).await.ok()?));
+            let mut remote =
+                relay::Buffered::new(TokioIo::new(hyper::upgrade::on(request).await.ok()?));
             relay::relay(&mut remote, &mut local).await.ok()
         });
         Ok(Response::new(Empty::new()))

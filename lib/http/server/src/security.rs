@@ -201,7 +201,8 @@ async fn shake_hands(
     let certificates = stream.get_ref().1.peer_certificates().map(|chain| {
         PeerCertificates(chain.iter().map(|each| each.clone().into_owned()).collect())
     });
-    Ok((Box::new(relay::Buffered(stream)), certificates))
+    let stream = relay::Buffered::over(stream, |stream| stream.get_ref().0.tcp_socket());
+    Ok((Box::new(stream), certificates))
 }
 
 fn with_alpn(tls: Arc<ServerConfig>) -> Arc<ServerConfig> {

@@ -11,6 +11,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use http_server::LogLimit;
+use nix::libc;
 use nix::sys::socket::{
     self, AddressFamily, Backlog, SockFlag, SockType, SockaddrIn, setsockopt, sockopt,
 };
@@ -19,11 +20,12 @@ use tokio::sync::oneshot;
 
 use super::far_end;
 use super::packet::{ADMITTED, Flow, SENDER, SYN, TCP_FLAGS};
-use super::relay::RESET_ON_CLOSE;
 use super::socket_filter::{self, DROP, PASS, and, load_byte, load_link_byte, skip_unless};
 use crate::netns;
 use crate::node_netns::EGRESS;
 
+/// For connections that no relay takes up.
+const RESET_ON_CLOSE: libc::linger = libc::linger { l_onoff: 1, l_linger: 0 };
 /// Unused listeners that stay open until the next sweep, because opening one takes a thread.
 const MAX_IDLE: usize = 16;
 /// Pause after a failed `accept`, which is for want of file descriptors.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_server::budget::{Purpose, Room};
-use nix::libc;
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::oneshot;
@@ -27,9 +26,6 @@ const SYN_ATTEMPTS: u32 = 5;
 const SYN_INTERVAL: Duration = Duration::from_secs(1);
 /// Silence after which both ends are probed. The pod's own probes end here, and a pod can vanish.
 const KEEPALIVE_SECONDS: u32 = 60;
-
-pub(super) const RESET_ON_CLOSE: libc::linger = libc::linger { l_onoff: 1, l_linger: 0 };
-const FINISH_ON_CLOSE: libc::linger = libc::linger { l_onoff: 0, l_linger: 0 };
 
 /// A pod's request for a connection, with the possible answers.
 pub(super) struct Request {
@@ -118,18 +114,11 @@ async fn connect(request: &Request) -> io::Result<(TcpStream, Option<Origin>)> {
     Ok((socket.connect(destination).await?, origin))
 }
 
-/// Unless all was passed on, both sides are reset when they are closed, also by the end of the process: a broken
-/// connection must not look complete.
 async fn copy_both_ways(inner: &mut TcpStream, outer: &mut TcpStream) -> io::Result<()> {
     for stream in [&*inner, &*outer] {
-        setsockopt(stream, sockopt::Linger, &RESET_ON_CLOSE)?;
         stream.set_nodelay(true)?;
         setsockopt(stream, sockopt::KeepAlive, &true)?;
         setsockopt(stream, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
     }
-    relay::relay(inner, outer).await?;
-    for stream in [&*inner, &*outer] {
-        setsockopt(stream, sockopt::Linger, &FINISH_ON_CLOSE)?;
-    }
-    Ok(())
+    relay::relay(inner, outer).await
 }

@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use certs::ServerTrust;
 use http_client::{Error, Stream};
+use http_server::Socket;
+use relay::{Buffered, End};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::memory::{Gauge, GaugedSocket, Holder, Ledger, Side};
 use crate::transport::{Mark, Peer};
@@ -35,7 +38,7 @@ impl Dialer {
     }
 
     /// A TCP connection, which counts for the holder of the calling task.
-    pub async fn dial_tcp(&self, peer: Peer<'_>) -> Result<GaugedSocket, Error> {
+    async fn dial_tcp(&self, peer: Peer<'_>) -> Result<GaugedSocket, Error> {
         let connected = within(peer.connect_timeout, self.connect(peer)).await;
         let stream = connected.map_err(|error| connect_error(peer.endpoint, error))?;
         let socket = GaugedSocket::new(stream, Side::Endpoint, &self.ledger);
@@ -51,7 +54,18 @@ impl Dialer {
             return Ok((Stream::new(socket), gauge));
         }
         let secured = within(peer.connect_timeout, Box::pin(self.secure(socket, peer))).await;
-        Ok((secured.map_err(tls_error)?, gauge))
+        Ok((Stream::new(secured.map_err(tls_error)?), gauge))
+    }
+
+    /// As [`Self::dial`], in the form that shows a relay the socket.
+    pub async fn dial_for_relay(&self, peer: Peer<'_>) -> Result<Box<dyn Socket>, Error> {
+        let socket = self.dial_tcp(peer).await?;
+        if !peer.way.scheme.has_tls() {
+            return Ok(Box::new(socket));
+        }
+        let secured = within(peer.connect_timeout, Box::pin(self.secure(socket, peer))).await;
+        let stream = secured.map_err(tls_error)?;
+        Ok(Box::new(Buffered::over(stream, |stream| stream.get_ref().0.tcp_socket())))
     }
 
     async fn connect(&self, peer: Peer<'_>) -> io::Result<TcpStream> {
@@ -64,7 +78,11 @@ impl Dialer {
         Ok(stream)
     }
 
-    async fn secure(&self, socket: GaugedSocket, peer: Peer<'_>) -> io::Result<Stream> {
+    async fn secure(
+        &self,
+        socket: GaugedSocket,
+        peer: Peer<'_>,
+    ) -> io::Result<TlsStream<GaugedSocket>> {
         let way = peer.way;
         let mut config = way.tls.as_ref().map_or(&self.tls, |tls| &tls.config).clone();
         config.alpn_protocols =
@@ -73,7 +91,7 @@ impl Dialer {
             Some(name) => ServerName::try_from(name.to_string()).map_err(io::Error::other)?,
             None => ServerName::from(peer.endpoint.ip()),
         };
-        Ok(Stream::new(TlsConnector::from(Arc::new(config)).connect(name, socket).await?))
+        TlsConnector::from(Arc::new(config)).connect(name, socket).await
     }
 }
 

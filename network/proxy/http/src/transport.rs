@@ -200,12 +200,7 @@ impl Transport {
         if let Some(holder) = Holder::current() {
             holder.begin_tunnel();
         }
-        let unreached = |error| Failure::unreached(&error);
-        if !peer.way.scheme.has_tls() {
-            return Ok(Box::new(self.dialer.dial_tcp(peer).await.map_err(unreached)?));
-        }
-        let (stream, _) = self.dialer.dial(peer).await.map_err(unreached)?;
-        Ok(Box::new(relay::Buffered(stream)))
+        self.dialer.dial_for_relay(peer).await.map_err(|error| Failure::unreached(&error))
     }
 }
 

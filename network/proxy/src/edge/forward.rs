@@ -402,8 +402,8 @@ async fn tunnel(
     _slot: Slot,
     _running: Option<Running>,
 ) -> hyper::Result<()> {
-    let mut client = relay::Buffered(upgrade.stream().await?);
-    let mut backend = relay::Buffered(TokioIo::new(backend.await?));
+    let mut client = relay::Buffered::new(upgrade.stream().await?);
+    let mut backend = relay::Buffered::new(TokioIo::new(backend.await?));
     tokio::select! {
         _ = relay::relay(&mut client, &mut backend) => {}
         () = upgrade.ended() => {}

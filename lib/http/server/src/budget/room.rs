@@ -231,14 +231,7 @@ impl Slot {
 
     /// Copies in both directions. The connection is silent until either side has sent a byte.
     pub async fn relay(&self, client: &mut TcpStream, server: &mut TcpStream) -> io::Result<()> {
-        let first_byte = async {
-            let (mut request, mut greeting) = ([0_u8], [0_u8]);
-            tokio::select! {
-                peeked = client.peek(&mut request) => peeked,
-                peeked = server.peek(&mut greeting) => peeked,
-            }
-        };
-        if self.while_silent(first_byte).await.transpose()?.is_some() {
+        if self.while_silent(relay::first_byte(client, server)).await.transpose()?.is_some() {
             relay::relay(client, server).await?;
         }
         Ok(())

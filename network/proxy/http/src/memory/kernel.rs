@@ -1,10 +1,11 @@
 //! The kernel's side of a TCP socket.
 
 use std::io;
-use std::os::fd::RawFd;
+use std::os::fd::{BorrowedFd, RawFd};
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::sys::socket::{getsockopt, sockopt};
 
 /// The kernel takes no more while it has this much that it cannot send yet. Bytes in flight do not count, so a
 /// distant peer is as fast as without it.
@@ -48,6 +49,13 @@ pub(super) fn limit_unsent(socket: RawFd, is_limited: bool) -> io::Result<()> {
 /// Makes the close a reset, which frees the queues at once.
 pub(super) fn reset_on_close(socket: RawFd) -> io::Result<()> {
     set_option(socket, libc::SOL_SOCKET, libc::SO_LINGER, &libc::linger { l_onoff: 1, l_linger: 0 })
+}
+
+/// True for the socket of an unfinished relay. A half-close would make its part look like the whole.
+pub(super) fn resets_on_close(socket: RawFd) -> bool {
+    // SAFETY: the caller keeps the socket open, as for all calls here.
+    let socket = unsafe { BorrowedFd::borrow_raw(socket) };
+    getsockopt(&socket, sockopt::Linger).is_ok_and(|linger| linger.l_onoff != 0)
 }
 
 fn set_option<T>(

@@ -124,7 +124,9 @@ impl Gauge {
     /// Makes reads and writes fail if the owner is ended, for a socket that another task serves.
     pub(super) fn follow_owner(&self) {
         let state = self.state();
-        if let Some(socket) = state.descriptor.filter(|_| state.is_owner_ended()) {
+        if let Some(socket) = state.descriptor.filter(|_| state.is_owner_ended())
+            && !kernel::resets_on_close(socket)
+        {
             let _ = shutdown(socket, Shutdown::Both); // It fails if the peer has left.
         }
     }
@@ -246,7 +248,10 @@ impl GaugedSocket {
 
     /// Keeps the socket open while the client reads the rest. Once closed, its queue would be counted nowhere.
     fn drain(&self) -> Option<Draining> {
-        if self.gauge.side != Side::Client || !self.gauge.is_sending() {
+        if self.gauge.side != Side::Client
+            || !self.gauge.is_sending()
+            || kernel::resets_on_close(self.stream.as_raw_fd())
+        {
             return None;
         }
         let _slot = Room::new(Purpose::Services, 1, 1).try_take()?;
