@@ -9,7 +9,6 @@ from test_install import assignments, calls, install, recorder, step
 
 RESTRICTION = "proc/sys/kernel/apparmor_restrict_unprivileged_userns"
 CONTROLLERS = "sys/fs/cgroup/user.slice/user-1001.slice/user@1001.service/cgroup.controllers"
-BRIDGE_FILTER = "proc/sys/net/bridge/bridge-nf-call-iptables"
 USER_SYSTEMD = "run/user/1001/systemd/private"
 SUDO = """#!/bin/sh
 [ "$1" = --non-interactive ] && shift || exit 2
@@ -30,7 +29,6 @@ COMPLETE: Files = {
     "sys/fs/cgroup/cgroup.controllers": "cpu memory pids",
     "proc/sys/net/ipv4/ip_unprivileged_port_start": "1024",
     CONTROLLERS: "cpu memory pids",
-    BRIDGE_FILTER: "1",
     USER_SYSTEMD: "",
 }
 
@@ -53,7 +51,6 @@ def runner(temporary: Path, changes: Files, kind: str = "github-hosted") -> dict
         ({}, []),
         ({RESTRICTION: "0"}, []),
         ({RESTRICTION: "1", "bin/id": "#!/bin/sh\necho 0"}, []),
-        ({BRIDGE_FILTER: None}, ["modprobe br_netfilter"]),
         (
             {"usr/bin/newuidmap": None},
             ["apt-get install --yes --no-install-recommends -o DPkg::Lock::Timeout=60 uidmap"],

@@ -51,7 +51,7 @@ fn sysctl(path: &str) -> String {
 
 #[test]
 fn a_host_that_did_not_forward_forwards_for_the_cluster_only() {
-    let up = Up::containers();
+    let up = Up::containers().on_all_addresses();
     fs::write(FORWARDING, "0").expect("a network of our own");
     let ((lan, _lan), (_vpn, _private)) =
         (neighbour("lan", "192.0.2"), neighbour("vpn", "203.0.113"));
@@ -86,7 +86,7 @@ fn a_host_that_did_not_forward_forwards_for_the_cluster_only() {
 /// CVE-2020-10749, CVE-2020-8558, CVE-2025-67499 and CVE-2019-9946.
 #[test]
 fn pods_and_their_host_ports_get_nothing_of_the_host() {
-    let up = Up::containers();
+    let up = Up::containers().on_all_addresses();
     let ((lan, _lan), (_vpn, _other)) =
         (neighbour("lan", "192.0.2"), neighbour("vpn", "203.0.113"));
     let cluster = up.start();
@@ -131,7 +131,7 @@ fn a_policy_holds_for_dns_a_deleted_pod_and_an_address_without_a_pod() {
     let cluster = up.start();
     let stubborn = json!({"args": ["sleep", "7200", "--ignore-term"]});
     let (address, jail) = start_pod(&cluster, "jail", stubborn);
-    let (_, free) = start_pod(&cluster, "free", network_admin());
+    let (router, free) = start_pod(&cluster, "free", network_admin());
     let allow = |egress: Value| {
         let subjects = json!({"matchLabels": {"run": "jail"}});
         let policy = json!({
@@ -164,14 +164,55 @@ fn a_policy_holds_for_dns_a_deleted_pod_and_an_address_without_a_pod() {
 
     // An address of the node's range that no pod reports.
     let range = address.rsplit_once('.').expect("an IPv4 address").0;
+    ip(&format!("route add {range}.200 via {router}"));
     free.enter(|| {
         eventually("the world", world);
-        ip(&format!("address add {range}.200/24 dev eth0"));
+        ip(&format!("address add {range}.200/32 dev eth0"));
         ip(&format!("route add 203.0.113.2 via {range}.1 src {range}.200"));
         assert!(!world(), "an address without a pod is closed");
     });
     kubectl(&cluster, "delete networkpolicy p").ok();
     free.enter(|| eventually("the same address without policies", world));
+}
+
+#[test]
+fn services_and_policies_hold_between_neighbours_without_br_netfilter() {
+    const BRIDGE_FILTER: &str = "/proc/sys/net/bridge/bridge-nf-call-iptables";
+    let up = Up::containers();
+    // A host that has not loaded the module lacks the file.
+    let has_module = fs::exists(BRIDGE_FILTER).expect("readable");
+    if has_module {
+        fs::write(BRIDGE_FILTER, "0").expect("a network of our own");
+    }
+    let cluster = up.start();
+    let (server, in_server) = start_pod(&cluster, "server", json!({}));
+    let (client, in_client) = start_pod(&cluster, "client", network_admin());
+    let listener = in_server.enter(|| TcpListener::bind("0.0.0.0:9000")).expect("a free port");
+    kubectl(&cluster, "expose pod server --port=9000 --cluster-ip=10.96.0.80").ok();
+    in_client.enter(|| eventually("the Service", || connects("10.96.0.80:9000")));
+    assert_eq!(listener.accept().expect("a client").1.ip().to_string(), client);
+    in_server.enter(|| eventually("a pod's own Service", || connects("10.96.0.80:9000")));
+
+    let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: none}, spec: {podSelector: {}}}";
+    cluster.kubectl_with(&["create", "-f", "-"], &format!("---\n{policy}")).ok();
+    let direct = format!("{server}:8080");
+    in_client.enter(|| eventually("the policy", || !connects(&direct)));
+
+    // Frames that name the neighbour's hardware address, and not the node's.
+    let inbox = in_server.enter(|| UdpSocket::bind("0.0.0.0:9000")).expect("a free port");
+    inbox.set_read_timeout(Some(SILENCE)).expect("not zero");
+    let link = in_server.enter(|| ip("link show eth0"));
+    let mac = link.split_whitespace().skip_while(|word| *word != "link/ether").nth(1);
+    let mac = mac.expect("a hardware address");
+    in_client.enter(|| {
+        ip(&format!(
+            "route add {server} dev eth0\nneighbour replace {server} lladdr {mac} dev eth0"
+        ));
+        let socket = UdpSocket::bind("0.0.0.0:0").expect("a free port");
+        socket.send_to(b"?", format!("{server}:9000")).expect("a route");
+    });
+    inbox.recv(&mut [0]).expect_err("the datagram is dropped");
+    assert!(!has_module || sysctl(BRIDGE_FILTER) == "0", "the node leaves the module alone");
 }
 
 #[test]
@@ -183,6 +224,7 @@ fn only_a_pod_that_administers_its_network_sends_from_other_addresses() {
         let (own, pod) = start_pod(&cluster, name, container);
         let range = own.rsplit_once('.').expect("an IPv4 address").0;
         let other = format!("{range}.{host}");
+        ip(&format!("route add {other} via {own}"));
         let node = UdpSocket::bind(format!("{range}.1:0")).expect("the bridge's address");
         node.set_read_timeout(Some(SILENCE)).expect("not zero");
         let to = node.local_addr().expect("an address");

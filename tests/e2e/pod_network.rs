@@ -209,7 +209,7 @@ fn calico_replaces_flannel(cluster: &Cluster, second: &Joined, client: &Namespac
     kubectl(cluster, r#"run c --image=coracle/hello:1 --overrides={"spec":{"nodeName":"second"}}"#)
         .ok();
     let (c, in_c) = running(cluster, "c");
-    assert!(in_c.enter(|| ip("route")).contains("default via 169.254.1.1"));
+    assert!(in_c.enter(|| ip("route")).contains("default via 10.244.1.1"));
     let ipv6 = cluster.field(&["pod", "c"], "[{.status.podIPs[1].ip}]:8080");
     for address in [&format!("{c}:8080"), &ipv6] {
         client.enter(|| shows("hello from c", || call(address)));

@@ -1,7 +1,6 @@
 //! The second address family of a dual-stack node.
 //!
-//! A pod's IPv6 address follows from its IPv4 address, so there is one allocator and one record. Pods have it
-//! as a /128 and send everything through the node, which so needs no br_netfilter to translate answers.
+//! A pod's IPv6 address follows from its IPv4 address, so there is one allocator and one record.
 
 use std::fs;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -61,6 +60,12 @@ pub(crate) fn route_on(bridge: &str, node: Ipv6Net) -> Result<(), Error> {
     let index = netlink.index(bridge)?;
     netlink.address(index, IpNet::new_assert(LINK_LOCAL.into(), NODE_PREFIX_LEN))?;
     netlink.address(index, IpNet::new_assert(gateway(node).into(), node.prefix_len()))
+}
+
+/// For a host whose new links have no IPv6, and a thread in the process's namespace.
+pub(crate) fn enable_on(link: &str) -> Result<(), Error> {
+    let path = format!("{SYSCTLS}/{link}/disable_ipv6");
+    node_netns::open(move || Ok(nat::set(&path, "0"))).map_err(Error::io("configure", link))?
 }
 
 /// Keeps pods from becoming the node's IPv6 router, also in a cluster without IPv6. For a thread in the

@@ -1,13 +1,16 @@
 //! Links by netlink. Numbers that libc lacks are those of `linux/if_link.h` and `linux/veth.h`.
 
+mod adoption;
+
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
 use nix::errno::Errno;
 use nix::libc::{self, RTM_DELLINK, RTM_GETLINK, RTM_NEWADDR, RTM_NEWLINK, RTM_SETLINK};
 
 use crate::netlink::{self, CREATE, DUMP, EXCLUSIVE, Message, REPLACE, Socket, tolerate};
+use crate::overlay::Neighbour;
 use crate::{Error, Names, interfaces, ipam, ipv6, mtu, netns, node_netns};
 
 /// Interface of a namespace to itself.
@@ -19,6 +22,10 @@ pub(crate) const ROUTER_MAC: [u8; 6] = [0xee; 6];
 pub(crate) const UP: u32 = libc::IFF_UP as u32;
 const VETH_PEER: u16 = 1;
 const PORT_HAIRPIN: u16 = 4;
+const IPV4_SETTINGS: u16 = 1;
+// Settings of a link for IPv4, as in `linux/ip.h`.
+pub(crate) const FORWARDING: u16 = 1;
+pub(crate) const PROXY_ARP: u16 = 3;
 
 /// A link as the kernel reports it.
 #[derive(Debug)]
@@ -41,6 +48,10 @@ impl Link {
     pub(crate) fn at(socket: &Socket, index: u32) -> io::Result<Self> {
         let request = Message::new(RTM_GETLINK, 0, &header(index, 0));
         Ok(socket.list(request, Self::read)?.pop().ok_or(Errno::ENODEV)?)
+    }
+
+    fn number(&self, attribute: u16) -> Option<u32> {
+        netlink::number(&self.attributes, attribute)
     }
 
     fn read(answer: &[u8]) -> Option<Self> {
@@ -164,6 +175,24 @@ impl Netlink {
         self.execute("set the MTU of", name, change(index, 0).number(libc::IFLA_MTU, mtu))
     }
 
+    /// Turns on one of the settings that `/proc/sys/net/ipv4/conf` has for a link.
+    pub fn enable(&self, index: u32, name: &str, setting: u16) -> Result<(), Error> {
+        let request = change(index, 0).nested(libc::IFLA_AF_SPEC, |families| {
+            families.nested(libc::AF_INET as u16, |ipv4| {
+                ipv4.nested(IPV4_SETTINGS, |settings| settings.number(setting, 1))
+            })
+        });
+        self.execute("configure", name, request)
+    }
+
+    /// Fixes [`ROUTER_MAC`] as the hardware address of a gateway. Idempotent.
+    pub fn pin_router(&self, interface: u32, address: IpAddr) -> Result<(), Error> {
+        let router =
+            Neighbour { table: netlink::family(address), interface, address, mac: ROUTER_MAC };
+        let request = router.message(libc::RTM_NEWNEIGH, CREATE | REPLACE);
+        self.execute("add neighbour", &address.to_string(), request)
+    }
+
     /// Lets the bridge send a frame back through the port it came in by: a pod that calls itself
     /// through its Service needs it.
     pub fn hairpin(&self, name: &str) -> Result<(), Error> {
@@ -177,6 +206,7 @@ impl Netlink {
 
 /// Creates the cluster's bridge with the first address of `cidr`, or adopts it. Returns its index.
 ///
+/// It has no pods as ports. It holds the node's address, and the routes of the ranges of pods and Services.
 /// A new one gets the MTU of the host's link, if that is below Ethernet's, and passes it on to its pods.
 /// Its hardware address is derived from that address: a bridge that is given none takes its lowest
 /// port's, which changes as pods come and go, and every pod's neighbour entry with it.
@@ -195,12 +225,22 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
     }
     if !is_new {
         // Pods of an earlier release.
-        let links = netlink.links()?.into_iter();
-        for link in links.filter(|link| link.name.starts_with(&names.veth_prefix())) {
-            ipv6::ignore_advertisements(&link.name);
-        }
+        let mut links = netlink.links()?;
+        links.retain(|link| link.name.starts_with(&names.veth_prefix()));
+        links.iter().for_each(|link| ipv6::ignore_advertisements(&link.name));
+        adoption::route_bridged_pods(&netlink, &netlink.at(index)?, cidr, &links)?;
     }
     Ok(index)
+}
+
+/// True if the cluster's bridge has a range of pods. Beside other CNI plug-ins it has a single address. For a thread
+/// in the node's namespace.
+pub fn has_built_in_network(names: &Names) -> bool {
+    let Ok(bridge) = nix::net::if_::if_nametoindex(names.bridge().as_str()) else { return false };
+    let is_range = |own: &interfaces::Address| {
+        own.interface == bridge && matches!(own.range, IpNet::V4(range) if range.prefix_len() < 32)
+    };
+    interfaces::all().is_ok_and(|all| all.iter().any(is_range))
 }
 
 /// The locally administered hardware address that belongs to an IPv4 address: whoever gets the

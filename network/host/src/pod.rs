@@ -1,4 +1,10 @@
-//! Attachment of a pod: its network namespace, and a pair of interfaces on the bridge or behind a host route.
+//! Attachment of a pod: its network namespace, and a pair of interfaces behind a host route or on a bridge.
+//!
+//! A cluster's pods all have host routes, so each of their packets meets the node's rules, whatever frames they send.
+//! Ports of a bridge are for the switch of isolated nodes, and for the plug-in where it stands in for flannel's.
+//!
+//! Rejected: isolated ports of the bridge. A host that has loaded br_netfilter bridges the packets that it translates
+//! for Services, and such ports would drop them.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -10,11 +16,10 @@ use nix::libc;
 use serde::{Deserialize, Serialize};
 
 use crate::link::{self, LOOPBACK, Netlink, ROUTER_MAC, UP, mac_of};
-use crate::netlink::{CREATE, EXCLUSIVE, Message};
-use crate::overlay::Neighbour;
-use crate::{Error, ipv6, mtu, nat, netns, node_netns, route};
+use crate::netlink::{CREATE, Message, REPLACE};
+use crate::{Error, further_node, ipv6, mtu, nat, netns, node_netns, route};
 
-/// Gateway of routed pods, as in Calico. No interface has it: the pod has a fixed neighbour entry.
+/// Gateway of further nodes. No interface has it: the node has a fixed neighbour entry.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
 /// Name of the interface inside a pod.
 pub(crate) const POD_INTERFACE: &str = "eth0";
@@ -38,7 +43,7 @@ pub struct PodLink {
 pub struct LinkOptions {
     /// True for a host route in place of a port of the bridge.
     pub routed: bool,
-    /// MTU of the default route. The interface has that of the bridge, which its neighbours on the bridge rely on.
+    /// MTU of the default route. The interface has that of the bridge.
     pub mtu: Option<u32>,
     /// The pod's address and that of the bridge.
     pub ipv6: Option<(Ipv6Addr, Ipv6Addr)>,
@@ -48,9 +53,11 @@ pub struct LinkOptions {
 ///
 /// Blocks the calling thread for a few milliseconds. On failure nothing is left behind.
 pub fn attach_pod(link: PodLink) -> Result<(), Error> {
-    let (name, veth) = (link.netns.clone(), link.veth.clone());
-    let attached = netns::on_thread(&name, move || attach(link));
-    ipv6::ignore_advertisements(&veth);
+    let name = link.netns.clone();
+    let planned = link.clone();
+    let attached = netns::on_thread(&name, move || attach(planned));
+    ipv6::ignore_advertisements(&link.veth);
+    let attached = attached.and_then(|()| link.route_to_pod());
     // The interfaces go with the namespace.
     if attached.is_err()
         && let Err(error) = netns::delete(&name)
@@ -64,7 +71,6 @@ pub fn attach_pod(link: PodLink) -> Result<(), Error> {
 /// that it was opened in, so the node's is opened before.
 fn attach(link: PodLink) -> Result<(), Error> {
     let host = Netlink::open()?;
-    link.prepare_bridge()?;
     netns::enter_or_create(&link.netns)?;
     let here = File::open("/proc/thread-self/ns/net")
         .map_err(Error::io("open namespace", link.netns.as_str()))?;
@@ -77,22 +83,46 @@ fn attach(link: PodLink) -> Result<(), Error> {
 type End<'a> = (&'a Netlink, u32);
 
 impl PodLink {
-    /// Pods on the bridge take a routed pod for a neighbour, so the node answers ARP in its place.
-    pub(crate) fn prepare_bridge(&self) -> Result<(), Error> {
+    /// Configures the host's end of a routed pod, after [`Self::connect`]. For a thread in the process's namespace.
+    /// Idempotent.
+    pub(crate) fn route_to_pod(&self) -> Result<(), Error> {
         if !self.options.routed {
             return Ok(());
         }
-        let bridge = self.bridge;
-        let configure = move || {
-            let name = nix::net::if_::if_indextoname(bridge)?;
-            let name = name.to_string_lossy();
-            let delay = nat::set(&format!("/proc/sys/net/ipv4/neigh/{name}/proxy_delay"), "0");
-            Ok(delay.and(nat::set(&format!("/proc/sys/net/ipv4/conf/{name}/proxy_arp"), "1")))
-        };
-        node_netns::open(configure).map_err(Error::io("find", "the bridge"))?
+        let host = Netlink::open()?;
+        let outer = host.index(&self.veth)?;
+        self.prepare_bridge(&host)?;
+        // Pods reach each other also where `/proc/sys` is read-only.
+        host.enable(outer, &self.veth, link::FORWARDING)?;
+        if self.router() == self.gateway {
+            // Masquerading takes its source from the link, and a pod that has lost its neighbour entry asks there.
+            host.address(outer, Ipv4Net::from(self.gateway).into())?;
+        }
+        let own = route::to_link(Ipv4Net::from(self.address).into(), outer, CREATE | REPLACE);
+        self.add_route(&host, own.address(libc::RTA_PREFSRC, self.gateway.into()))?;
+        let Some((address, gateway)) = self.ipv6() else { return Ok(()) };
+        ipv6::enable_on(&self.veth)?;
+        host.address(outer, IpNet::new_assert(gateway.into(), ipv6::NODE_PREFIX_LEN))?;
+        self.add_route(
+            &host,
+            route::to_link(Ipv6Net::from(address).into(), outer, CREATE | REPLACE),
+        )
     }
 
-    /// Creates and configures the pair. Returns the host's end and the pod's.
+    /// Pods on the bridge take a routed pod for a neighbour, so the node answers ARP in its place. A cluster's
+    /// bridge gets such pods after a rollback.
+    fn prepare_bridge(&self, host: &Netlink) -> Result<(), Error> {
+        let name = host.at(self.bridge)?.name;
+        host.enable(self.bridge, &name, link::PROXY_ARP)?;
+        let delay = format!("/proc/sys/net/ipv4/neigh/{name}/proxy_delay");
+        let set = move || nat::set(&delay, "0").map_err(std::io::Error::other);
+        if let Err(error) = node_netns::open(set) {
+            tracing::debug!(%error, "pods on {name} wait up to a second for a routed one");
+        }
+        Ok(())
+    }
+
+    /// Creates the pair and configures the pod's end. Returns the host's end and the pod's.
     pub(crate) fn connect<'a>(
         &self,
         host: &'a Netlink,
@@ -120,20 +150,26 @@ impl PodLink {
         let (prefix_len, gateway) = self.ipv4();
         pod.address(inner, IpNet::new_assert(self.address.into(), prefix_len))?;
         pod.up(interface)?;
-        match self.options.routed {
-            true => self.add_host_route(ends)?,
-            false => host.hairpin(&self.veth)?,
+        if self.options.routed {
+            self.add_gateway(pod, inner)?;
+        } else {
+            host.hairpin(&self.veth)?;
         }
         let default = route::through(Ipv4Net::default().into(), inner, 0);
         let default = default.address(libc::RTA_GATEWAY, gateway.into());
         self.add_route(pod, self.with_mtu(default, 0..link_mtu))?;
-        self.add_ipv6(ends, link_mtu)?;
+        self.add_ipv6(pod, inner, link_mtu)?;
         Ok(ends)
     }
 
     /// Prefix length and gateway as the pod has them.
     pub(crate) fn ipv4(&self) -> (u8, Ipv4Addr) {
-        if self.options.routed { (32, ROUTER) } else { (self.prefix_len, self.gateway) }
+        if self.options.routed { (32, self.router()) } else { (self.prefix_len, self.gateway) }
+    }
+
+    /// The link to a further node has no address, since policies there know the first node by the machine's.
+    fn router(&self) -> Ipv4Addr {
+        if further_node::is_own(&self.veth) { ROUTER } else { self.gateway }
     }
 
     /// Address and gateway as the pod has them.
@@ -142,36 +178,16 @@ impl PodLink {
         Some((address, if self.options.routed { ipv6::LINK_LOCAL } else { bridge }))
     }
 
-    fn add_host_route(&self, [(host, outer), (pod, inner)]: [End<'_>; 2]) -> Result<(), Error> {
-        let to = |address: Ipv4Addr, index| {
-            route::to_link(Ipv4Net::from(address).into(), index, CREATE | EXCLUSIVE)
-        };
-        self.add_route(
-            host,
-            to(self.address, outer).address(libc::RTA_PREFSRC, self.gateway.into()),
-        )?;
-        self.add_route(pod, to(ROUTER, inner))?;
-        let table = libc::AF_INET as u8;
-        let router = Neighbour { table, interface: inner, address: ROUTER.into(), mac: ROUTER_MAC };
-        pod.execute(
-            "add neighbour",
-            &ROUTER.to_string(),
-            router.message(libc::RTM_NEWNEIGH, CREATE | EXCLUSIVE),
-        )
+    /// Makes the host's end the only neighbour of a routed pod. Idempotent.
+    pub(crate) fn add_gateway(&self, pod: &Netlink, inner: u32) -> Result<(), Error> {
+        let router = self.router();
+        self.add_route(pod, route::to_link(Ipv4Net::from(router).into(), inner, CREATE | REPLACE))?;
+        pod.pin_router(inner, router.into())
     }
 
-    fn add_ipv6(
-        &self,
-        [(host, outer), (pod, inner)]: [End<'_>; 2],
-        link_mtu: u32,
-    ) -> Result<(), Error> {
+    fn add_ipv6(&self, pod: &Netlink, inner: u32, link_mtu: u32) -> Result<(), Error> {
         let Some((address, gateway)) = self.ipv6() else { return Ok(()) };
-        let own = Ipv6Net::from(address).into();
-        pod.address(inner, own)?;
-        if self.options.routed {
-            host.address(outer, IpNet::new_assert(gateway.into(), ipv6::NODE_PREFIX_LEN))?;
-            self.add_route(host, route::through(own, outer, 0))?;
-        }
+        pod.address(inner, Ipv6Net::from(address).into())?;
         let default = route::through(Ipv6Net::default().into(), inner, route::ON_LINK);
         let default = default.address(libc::RTA_GATEWAY, gateway.into());
         self.add_route(pod, self.with_mtu(default, mtu::LEAST_FOR_IPV6..link_mtu))

@@ -14,8 +14,6 @@ const FILE: &str = "attachment.json";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PodSettings {
-    /// True for a host route to each pod, in place of a port of the bridge.
-    pub routed: bool,
     /// MTU of the way to other hosts.
     pub mtu: Option<u32>,
     /// Address blocks beyond the node's own range.

@@ -3,7 +3,7 @@
 use ipnet::IpNet;
 use nix::libc;
 
-use crate::netlink::{CREATE, EXCLUSIVE, Message, family};
+use crate::netlink::{CREATE, EXCLUSIVE, Message, REPLACE, family};
 
 /// `RTNH_F_ONLINK`: the gateway is on the link, though no route says so.
 pub(crate) const ON_LINK: u32 = 4;
@@ -21,6 +21,11 @@ pub fn delete_to_link(range: IpNet, link: u32) -> Message {
 /// Adds a route to a range beyond the link, whose gateway the caller adds. `hop_flags` may be [`ON_LINK`].
 pub(crate) fn through(range: IpNet, link: u32, hop_flags: u32) -> Message {
     request(libc::RTM_NEWROUTE, range, link, CREATE | EXCLUSIVE, libc::RT_SCOPE_UNIVERSE, hop_flags)
+}
+
+/// As [`through`], in place of the route that the range has.
+pub(crate) fn replace_through(range: IpNet, link: u32) -> Message {
+    request(libc::RTM_NEWROUTE, range, link, CREATE | REPLACE, libc::RT_SCOPE_UNIVERSE, 0)
 }
 
 fn request(kind: u16, range: IpNet, link: u32, flags: u16, scope: u8, hop_flags: u32) -> Message {

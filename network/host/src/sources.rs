@@ -128,7 +128,6 @@ fn program(address: Ipv4Addr, address6: Option<Ipv6Addr>, mac: [u8; 6]) -> Vec<I
         when(ETHER_TYPE, &ARP, from_own(ARP_SENDER)),
         when(ETHER_TYPE, &IPV6, ipv6(&own6)),
     ];
-    // With another's hardware address, a pod would draw that one's frames to its own port of the bridge.
     [when(SOURCE_MAC, &mac, by_type.concat()), vec![DROP]].concat()
 }
 

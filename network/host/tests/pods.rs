@@ -127,7 +127,7 @@ async fn host_port_leads_to_its_pod() {
             address,
             prefix_len: cidr.prefix_len(),
             gateway: network::ipam::gateway(cidr),
-            options: Default::default(),
+            options: LinkOptions { routed: true, ..Default::default() },
         };
         tokio::task::spawn_blocking(move || attach_pod(link)).await.unwrap().unwrap();
     }
@@ -215,8 +215,9 @@ async fn links_addresses_and_routes_are_as_asked() {
         "default via 198.51.100.1 dev eth0 proto static mtu 1400",
         "default via fd00::1 dev eth0 proto static metric 1024 onlink mtu 1400",
         "default via fe80::1 dev eth0",
-        "169.254.1.1 dev eth0 lladdr ee:ee:ee:ee:ee:ee PERMANENT",
+        "198.51.100.1 dev eth0 lladdr ee:ee:ee:ee:ee:ee PERMANENT",
         "scope link src 198.51.100.1",
+        "inet 198.51.100.1/32",
         "fd00::3 dev",
         "hairpin on",
         "vxlan id 7 local 198.51.100.1",
@@ -227,6 +228,54 @@ async fn links_addresses_and_routes_are_as_asked() {
     ] {
         assert!(shown.contains(expected), "{expected} in {shown}");
     }
+}
+
+/// Releases up to 0.3.0 attached pods as ports of the bridge.
+#[tokio::test]
+async fn adopted_pods_leave_the_bridge_and_keep_their_connections() {
+    tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
+    let names = Names::of(&format!("network-adopted-{}", std::process::id()));
+    let cidr = CIDR.parse().unwrap();
+    let range6 = "fd00::/64".parse().unwrap();
+    let bridge = ensure_bridge(&names, cidr).await.unwrap();
+    network::ipv6::prepare_bridge(&names.bridge(), range6).await.unwrap();
+    let [client, server] = [("aaaaaaaa", 2), ("bbbbbbbb", 3)].map(|(id, host)| {
+        let address = Ipv4Addr::new(198, 51, 100, host);
+        let ipv6 = (network::ipv6::address(range6, cidr, address), network::ipv6::gateway(range6));
+        let link = PodLink {
+            netns: names.netns(id),
+            veth: names.veth(id),
+            bridge,
+            address,
+            prefix_len: 24,
+            gateway: network::ipam::gateway(cidr),
+            options: LinkOptions { ipv6: Some(ipv6), ..Default::default() },
+        };
+        attach_pod(link.clone()).unwrap();
+        link
+    });
+    let listener = netns::within(&server.netns, || TcpListener::bind("[::]:8080"));
+    let listener = listener.unwrap().unwrap();
+    let connect = |address: &str| {
+        let address: SocketAddr = address.parse().unwrap();
+        let connected = netns::within(&client.netns, move || TcpStream::connect(address));
+        [connected.unwrap().unwrap(), listener.accept().unwrap().0]
+    };
+    let targets = ["198.51.100.3:8080", "[fd00::3]:8080"];
+    let established = targets.map(connect);
+
+    // Twice, as after a further restart.
+    for _ in 0..2 {
+        ensure_bridge(&names, cidr).await.unwrap();
+    }
+    assert_eq!(ip(&format!("link show master {}", names.bridge())), "");
+    for [mut near, mut far] in established.into_iter().chain(targets.map(connect)) {
+        near.write_all(b"?").unwrap();
+        far.read_exact(&mut [0]).unwrap();
+        far.write_all(b"!").unwrap();
+        near.read_exact(&mut [0]).unwrap();
+    }
+    cleanup(&names).await.unwrap();
 }
 
 /// The output of `ip` in the calling thread's namespace.

@@ -59,7 +59,8 @@ impl<'a> Datapath<'a> {
             let direct = matches!(conf.backend, Backend::Bgp { .. } | Backend::Calico { .. })
                 || hops.values().any(|hop| matches!(hop, NextHop::Direct(_)));
             PodSettings::update(directory, |pods| {
-                (pods.routed, pods.mtu, pods.direct) = (routed, backend.map(|_| mtu), direct)
+                pods.mtu = backend.map(|_| mtu);
+                pods.direct = direct;
             })?;
             forwarding::refresh();
         }

@@ -9,9 +9,8 @@ use crate::model::{Change, Family, Frontend, Route};
 use crate::netlink::conntrack;
 use crate::netlink::link::{self, AddressLink};
 use crate::nftables::{Balancer, Table};
-use crate::settings::BRIDGE_NETFILTER;
 use crate::traces::Traces;
-use crate::{Error, Settings, iptables, ipvs, program, userspace};
+use crate::{Error, Settings, foreign_bridges, iptables, ipvs, program, userspace};
 
 /// Tried in this order if the configured mode does not work.
 const FALLBACKS: [Mode; 3] = [Mode::Nftables, Mode::Iptables, Mode::Userspace];
@@ -39,9 +38,11 @@ pub struct Dataplane {
 impl Dataplane {
     /// Takes effect with the next `apply`.
     pub fn configure(&mut self, mut settings: Settings) {
-        // Without br_netfilter a pod's answer would cross the bridge untranslated.
-        settings.config.masquerade_all |=
-            settings.embedding.is_some() && program::sysctl(BRIDGE_NETFILTER) != Some(1);
+        // A pod's answer would cross such a bridge untranslated.
+        settings.config.masquerade_all |= settings
+            .embedding
+            .as_ref()
+            .is_some_and(|cluster| foreign_bridges::may_bypass_rules(&cluster.names));
         if settings != self.settings {
             (self.settings, self.mode) = (settings, None);
             self.backends.clear();

@@ -13,6 +13,7 @@ pub mod config;
 mod dataplane;
 pub mod edge;
 mod error;
+mod foreign_bridges;
 mod gateway;
 mod health;
 pub mod https;

@@ -21,8 +21,6 @@ use crate::{Error, LocalDns, ipvs, program, spared, userspace};
 
 /// Name of the table of a proxy that has the host to itself.
 pub const TABLE: &str = "kube-proxy";
-/// The sysctl that shows bridged packets to the hooks of IPv4.
-pub const BRIDGE_NETFILTER: &str = "bridge/bridge-nf-call-iptables";
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The cluster in whose process the proxy runs. Such a proxy shares the host with others.

@@ -76,8 +76,7 @@ fn examine(path: &Path, chosen: Option<&LocalCluster>, report: &mut dyn FnMut(Fi
         (data_dir::running(path), PodNetwork::read(&local::data_dir::runtime_path(path)));
     let network = network.inspect_err(|error| tracing::warn!("{error:#}")).ok().flatten();
     let if_too_old = if does_without_new_kernel(path) { Status::Warning } else { Status::Problem };
-    let of_host: Vec<Finding> =
-        kernel::check(is_root, if_too_old).into_iter().chain(abilities).collect();
+    let of_host: Vec<Finding> = kernel::check(if_too_old).into_iter().chain(abilities).collect();
     let may_run_pods = kernel::too_old().is_none()
         && of_host.iter().all(|finding| finding.status != Status::Problem);
     of_host.into_iter().for_each(&mut *report);

@@ -13,25 +13,15 @@ const NEWER_KERNEL: &str = "coracle up --runtime hollow  # simulates pods; real 
     that of your distribution's backports, or --runtime cri";
 /// Every pod needs them. The kernel loads them on demand, also for a user.
 const MODULES: [&str; 3] = ["overlay", "bridge", "veth"];
-const BRIDGE_FILTER: &str = "br_netfilter";
 
 /// `if_too_old` is the weight of a kernel that cannot run the built-in runtime.
-pub fn check(is_root: bool, if_too_old: Status) -> Vec<Finding> {
+pub fn check(if_too_old: Status) -> Vec<Finding> {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let release = release.trim();
     let modules = Modules::of(release);
     let mut faults = Vec::from_iter(too_old().map(|old| Finding { status: if_too_old, ..old }));
     faults.extend(modules.lacking());
     faults.extend(nf_tables());
-    let is_filtering = Path::new("/proc/sys/net/bridge/bridge-nf-call-iptables").exists();
-    // Root's node loads it with the first policy.
-    if !is_filtering && (!is_root || modules.has(BRIDGE_FILTER) == Some(false)) {
-        faults.push(Finding::warning(
-            CHECK,
-            "the module br_netfilter is not loaded, so network policies are not enforced",
-            "sudo modprobe br_netfilter && echo br_netfilter | sudo tee /etc/modules-load.d/coracle.conf",
-        ));
-    }
     if faults.is_empty() {
         faults.push(Finding::ok(
             CHECK,

@@ -40,8 +40,7 @@ impl Containers {
             prefix_len: range.prefix_len(),
             gateway: ipam::gateway(range),
             options: LinkOptions {
-                // Further blocks are not on the bridge, whatever the back end is by now.
-                routed: settings.routed || !range.contains(&record.address),
+                routed: true,
                 mtu: settings.route_mtu(),
                 ipv6: record
                     .address6

@@ -190,13 +190,12 @@ fn connect(link: &PodLink, interface: &str, mtu: Option<u32>) -> Result<(), Erro
     let pod = Netlink::open_in(&link.netns)?;
     let namespace =
         File::open(&link.netns).map_err(Error::io("open namespace", link.netns.as_str()))?;
-    link.prepare_bridge()?;
     for (netlink, index) in link.connect(&host, &pod, &namespace, interface)? {
         let Some(mtu) = mtu else { break };
         netlink.set_mtu(index, &link.veth, mtu)?;
     }
     ipv6::ignore_advertisements(&link.veth);
-    Ok(())
+    link.route_to_pod()
 }
 
 fn check_address(address: Ipv4Addr) -> Result<(), Failure> {
@@ -323,7 +322,8 @@ impl<'a> Call<'a> {
         let Node { subnet, subnet6, routed, mtu } = node;
         let name = self.config.bridge.as_deref().unwrap_or("cni0");
         let ipv6 = subnet6.map(|node| (ipv6::address(node, subnet, address), ipv6::gateway(node)));
-        let routed = routed || self.settings.routed || !subnet.contains(&address);
+        // A cluster's policies and Services rely on it.
+        let routed = routed || Names::owner_of(name).is_some() || !subnet.contains(&address);
         let link = PodLink {
             netns,
             veth: self.veth.clone(),

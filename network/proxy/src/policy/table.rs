@@ -8,13 +8,11 @@
 //! proxy ───────► the proxy's marked connections get its own source address
 //! ```
 //!
-//! Postrouting sees bridged, routed and IPVS packets alike, after DNAT and before masquerading. Every
+//! Postrouting sees routed and IPVS packets alike, after DNAT and before masquerading. Every
 //! packet from a connection's client is judged, so a new policy also ends existing connections.
 
 use std::io;
-use std::net::{IpAddr, Ipv6Addr};
 
-use ipnet::IpNet;
 use network::nftables::Op::Is;
 use network::nftables::Term::{Address, Then};
 use network::nftables::{self, ChainType, Flow, Hook, Kernel, Rule, Side, Table, Term, Verdict};
@@ -24,11 +22,7 @@ use super::dns::{self, Dns};
 use super::proxies::MARK;
 use super::rules::{Addresses, Chain, Peer, Port};
 use crate::model::Family;
-use crate::settings::BRIDGE_NETFILTER;
-use crate::{Error, program};
-
-/// Link-local and multicast addresses.
-const ON_LINK: IpNet = IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xfe00, 0, 0, 0, 0, 0, 0, 0)), 7);
+use crate::{Error, foreign_bridges};
 
 /// After IPVS, which translates at this hook.
 const INPUT_PRIORITY: i32 = 110;
@@ -105,7 +99,7 @@ pub fn write(
         tables.iter_mut().zip(&content).zip(Family::ALL)
     {
         table.reset();
-        let mut rules = exemptions(names, family);
+        let mut rules = exemptions(family);
         let mut to_node = [Term::Reply, Term::Local(Side::From)].map(passes).to_vec();
         for (name, chain) in chains {
             table.add_chain(name, chain);
@@ -130,25 +124,17 @@ pub fn write(
         }
         table.commit().map_err(Error::io("write the policy table"))?;
     }
-    // Packets between pods of one bridge meet the table only this way.
-    program::require_module("br_netfilter", BRIDGE_NETFILTER)?;
-    program::set_sysctl(BRIDGE_NETFILTER, 1)?;
-    program::set_sysctl("bridge/bridge-nf-call-ip6tables", 1)?;
+    foreign_bridges::filter(names)?;
     Ok(Written { content, tables })
 }
 
 /// The rules for packets that no policy decides on.
-fn exemptions(names: &Names, family: Family) -> Vec<Rule> {
+fn exemptions(family: Family) -> Vec<Rule> {
     let exempt =
         [Term::Reply, Term::Flow(Flow::Related), Term::Local(Side::From), Term::Loopback(Is)];
     let mut rules = exempt.map(passes).to_vec();
     if family == Family::V6 {
         rules.push(vec![Term::NeighbourDiscovery, Then(Verdict::Accept)]);
-        // Link-local addresses would lead around every policy.
-        rules.extend([Side::From, Side::To].map(|side| {
-            let bridge = Term::Interface(Side::To, Is, names.bridge());
-            vec![bridge, Address(side, Is, ON_LINK), Then(Verdict::Drop)]
-        }));
     }
     rules
 }
@@ -218,6 +204,7 @@ pub fn listed(chain: Chain) -> Vec<String> {
     let (names, name) = (Names::of("abcd"), chain.direction.name());
     write(&names, content(&[chain], &Dns::default()), None).unwrap();
     let text =
-        program::run("nft", &["list", "chain", "ip", &names.policy_table(), name], "").unwrap();
+        crate::program::run("nft", &["list", "chain", "ip", &names.policy_table(), name], "")
+            .unwrap();
     text.lines().filter_map(|line| line.strip_prefix("\t\t")).map(str::to_owned).collect()
 }
