@@ -7,6 +7,7 @@
 pub(crate) mod all_pods;
 pub mod delegation;
 pub(crate) mod huge_pages;
+mod member;
 pub mod nest;
 mod running;
 pub(crate) mod scope;
@@ -15,7 +16,7 @@ mod unified;
 mod view;
 
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ use base::order::Order;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+pub(crate) use member::join_process;
 pub(crate) use running::{check_memory_limit, check_usage, resize, usage};
 use runtime_contract::{Resources, SandboxConfig};
 pub(crate) use statistics::{interfaces_in, interfaces_of, statistics};
@@ -36,21 +38,6 @@ pub(crate) use view::bind_hierarchies;
 /// hangs in the kernel.
 const REMOVE_ATTEMPTS: u32 = 500;
 const REMOVE_PAUSE: Duration = Duration::from_millis(4);
-/// The controllers of v1 in whose hierarchies libcontainer places a container. In others its group stays empty.
-const V1_CONTROLLERS: [&str; 12] = [
-    "blkio",
-    "cpu",
-    "cpuacct",
-    "cpuset",
-    "devices",
-    "freezer",
-    "hugetlb",
-    "memory",
-    "net_cls",
-    "net_prio",
-    "perf_event",
-    "pids",
-];
 pub(crate) const DEFAULT_PERIOD: u64 = 100_000;
 /// The kernel's `PID_MAX_LIMIT`; a cgroup refuses a greater limit.
 pub const MAX_PIDS: i64 = 1 << 22;
@@ -202,31 +189,6 @@ fn create_directories(path: &str) -> io::Result<()> {
             continue;
         }
         fs::create_dir_all(&group).map_err(|error| unified::named(&group, &error))?;
-    }
-    Ok(())
-}
-
-/// Moves this process into the group of a container, whose first process is `member`. A group that is missing or
-/// closed is skipped unless `member` is in it: without root, a container may have none.
-pub(crate) fn join_process(path: &str, member: Pid) -> io::Result<()> {
-    let has_containers = |hierarchy: &PathBuf| {
-        let name = hierarchy.file_name().unwrap_or_default().to_string_lossy();
-        hierarchy == root() || name.split(',').any(|part| V1_CONTROLLERS.contains(&part))
-    };
-    for hierarchy in hierarchies().into_iter().filter(has_containers) {
-        let group = join(&hierarchy, path);
-        let file = fs::File::options().write(true).open(group.join(unified::PROCS));
-        if let Err(error) = file.and_then(|mut file| file.write_all(b"0")) {
-            let mut members = vec![];
-            collect(&group, &mut members);
-            let is_optional = matches!(
-                error.kind(),
-                ErrorKind::NotFound | ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem
-            );
-            if !is_optional || members.contains(&member) {
-                return Err(unified::named(&group, &error));
-            }
-        }
     }
     Ok(())
 }

@@ -259,3 +259,32 @@ async fn limits_are_enforced_and_an_oom_kill_is_reported() {
     assert_eq!(node.output(&sandbox, small).await, "allocated 8 MiB\n");
     node.finish().await;
 }
+
+/// As systemd, dockerd and BuildKit do. On cgroup v2, the container's own group then takes no process.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_follows_a_container_into_a_cgroup_of_its_own() {
+    let node = Node::start().await;
+    let mut config = node.container_config("main", &["sleep", "600"]);
+    config.security.privileged = true;
+    let id = node.run(&node.sandbox("nested").await, config).await;
+    let sh = async |script: &str| {
+        let command = ["sh", "-c", script].map(str::to_owned);
+        let output = node.runtime.exec_sync(&id, &command, support::TIMEOUT).await.unwrap();
+        assert_eq!(output.exit_code, 0, "{script}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let is_v1 = std::path::Path::new("/sys/fs/cgroup/pids").exists();
+    let group = if is_v1 {
+        "/sys/fs/cgroup/pids".to_owned()
+    } else {
+        sh("cat /proc/1/cgroup").await.trim_end().replace("0::", "/sys/fs/cgroup")
+    };
+    sh(&format!("mkdir {group}/init && echo 1 >{group}/init/cgroup.procs")).await;
+    if !is_v1 {
+        sh(&format!("echo +memory +pids >{group}/cgroup.subtree_control")).await;
+    }
+    let groups = sh("cat /proc/self/cgroup").await;
+    assert!(groups.contains("/init\n"), "{groups}");
+    assert_eq!(groups, sh("cat /proc/1/cgroup").await);
+    node.finish().await;
+}
