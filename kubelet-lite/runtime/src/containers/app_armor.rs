@@ -1,9 +1,11 @@
-//! AppArmor profiles of containers. The default one is loaded when it is first needed.
+//! AppArmor profiles of containers. Each process loads the default one when it first needs it, and so replaces that of
+//! another release.
 //!
 //! A container that names no profile gets the default one, as under containerd. An unconfined one would pick up the
 //! host's profiles by path, so that the `/usr/sbin/mysqld` of an image ran under the rules of the host's MySQL.
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -15,6 +17,7 @@ use super::capability::Capabilities;
 const LOADED: &str = "/sys/kernel/security/apparmor/profiles";
 const DEFAULT_NAME: &str = "coracle-default";
 const DEFAULT: &str = include_str!("app_armor.profile");
+const ABI_FILE: &str = "/etc/apparmor.d/abi/3.0";
 /// A failure may pass, as for want of memory. A lasting one must not cost each container a run of the parser.
 const LOAD_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -26,13 +29,28 @@ pub(crate) fn resolve(profile: &AppArmorProfile) -> Result<Option<&str>, String>
         AppArmorProfile::Localhost(name) => {
             Err(format!("apparmor profile not found {name}: load it with apparmor_parser"))
         }
-        AppArmorProfile::RuntimeDefault => {
-            if !is_loaded(DEFAULT_NAME)? {
-                load_default().map_err(|error| format!("apparmor_parser: {error}"))?;
-            }
-            Ok(Some(DEFAULT_NAME))
-        }
+        AppArmorProfile::RuntimeDefault => provide_default().map(|()| Some(DEFAULT_NAME)),
     }
+}
+
+/// Replaces a default profile that the kernel has, also for the containers that run under it. Blocking.
+pub(crate) fn renew_default() {
+    if is_loaded(DEFAULT_NAME) == Ok(true)
+        && let Err(reason) = provide_default()
+    {
+        tracing::warn!(reason, "running containers keep the AppArmor profile that they have");
+    }
+}
+
+/// The kernel lists only names, which do not tell whose rules a profile has.
+fn provide_default() -> Result<(), String> {
+    static IS_OURS: Mutex<bool> = Mutex::new(false);
+    let mut is_ours = IS_OURS.lock().unwrap_or_else(PoisonError::into_inner);
+    if !(is_loaded(DEFAULT_NAME)? && *is_ours) {
+        load_default().map_err(|error| format!("apparmor_parser: {error}"))?;
+        *is_ours = true;
+    }
+    Ok(())
 }
 
 /// The privileges that a pod's spec adds to a container's usual ones.
@@ -61,18 +79,18 @@ impl Grants<'_> {
 pub(crate) fn implied(grants: &Grants<'_>) -> Option<&'static str> {
     static FAILED_AT: Mutex<Option<Instant>> = Mutex::new(None);
     // Most hosts without AppArmor, and most containers, lack the file.
-    if grants.exceed_default() || !std::path::Path::new(LOADED).exists() {
+    if grants.exceed_default() || !Path::new(LOADED).exists() {
         return None;
     }
     let mut failed_at = FAILED_AT.lock().unwrap_or_else(PoisonError::into_inner);
-    if failed_at.is_some_and(|time| time.elapsed() < LOAD_RETRY_INTERVAL) {
-        return is_loaded(DEFAULT_NAME).unwrap_or(false).then_some(DEFAULT_NAME);
-    }
-    resolve(&AppArmorProfile::RuntimeDefault).unwrap_or_else(|reason| {
+    if failed_at.is_none_or(|time| time.elapsed() >= LOAD_RETRY_INTERVAL)
+        && let Err(reason) = provide_default()
+    {
         *failed_at = Some(Instant::now());
-        tracing::warn!(reason, "containers start without the default AppArmor profile");
-        None
-    })
+        tracing::warn!(reason, "containers start without this release's default AppArmor profile");
+    }
+    // That of another release is better than none.
+    is_loaded(DEFAULT_NAME).unwrap_or(false).then_some(DEFAULT_NAME)
 }
 
 fn is_loaded(name: &str) -> Result<bool, String> {
@@ -82,7 +100,9 @@ fn is_loaded(name: &str) -> Result<bool, String> {
 
 fn load_default() -> io::Result<()> {
     let (input, mut writer) = io::pipe()?;
-    writer.write_all(DEFAULT.as_bytes())?; // Far less than a pipe holds.
+    // Without an ABI, the parser drops the rules for sockets. The kernel's own may forbid what this profile does not name.
+    let abi = if Path::new(ABI_FILE).exists() { "abi/3.0" } else { "kernel" };
+    write!(writer, "abi <{abi}>,\n{DEFAULT}")?; // Far less than a pipe holds.
     drop(writer);
     let output = base::oom::unprotect(&mut Command::new("apparmor_parser"))
         .args(["--replace", "--skip-cache"])

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use super::cgroup;
 use super::client::{ShimClient, ShimError};
 use super::config::OpenError;
 use super::create::load_container;
@@ -15,6 +14,7 @@ use super::pod::Pod;
 use super::protocol::{Reply, Request, Status};
 use super::sandbox::remove_tree;
 use super::state::{Containers, now};
+use super::{app_armor, cgroup};
 
 const AT_ONCE: usize = 32;
 
@@ -33,6 +33,9 @@ pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenErro
             false => Vec::new(),
         };
         directories.push((directory, own));
+    }
+    if !directories.is_empty() && containers.rootless.is_none() {
+        let _ = base::task::spawn_blocking(app_armor::renew_default).await;
     }
     if !directories.is_empty() || containers.has_former_nat() {
         futures::stream::iter(directories)
