@@ -68,6 +68,11 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         Trial("kind", [*suite, "--selection=kind", f"--out={logs}/kind"], [*SUITE, "wget", "conntrack"]),
         Trial("slow", [*suite, "--selection=slow", f"--out={logs}/slow"], [*SUITE, "wget", "conntrack", "runc"]),
         Trial("hosts", [HERE / "hosts/run", f"--logs={logs}/hosts"], MACHINES),
+        Trial(
+            "cgroups",
+            [HERE / "cgroups/run", tested, f"--peers={peers}", f"--logs={logs}/cgroups"],
+            [*SUITE, "qemu-system-x86_64", "mkfs.ext4", "cc", "kubectl", "newuidmap"],
+        ),
         Trial("week", [HERE / "hosts/week/run", f"--logs={logs}/week"], [*MACHINES, "mmdebstrap", "curl"]),
         *(
             Trial(

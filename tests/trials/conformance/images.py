@@ -6,6 +6,8 @@ from pathlib import Path
 from lab import run
 from lab.images import installed, libraries, save, tar
 
+type Recipes = dict[str, tuple[dict[str, Path | bytes], dict[str, object]]]
+
 # Programs of which busybox's own version will not do, with their Debian packages.
 TOOLS = {"bash": "bash", "curl": "curl", "dig": "dnsutils", "getent": "libc-bin", "nc.openbsd": "netcat-openbsd"}
 LINKS = {"bin/sh": "bash", "bin/nc": "nc.openbsd", "usr/bin": "../bin", "agnhost-2": "agnhost", "var/run": "../run"}
@@ -38,7 +40,7 @@ def base_layer():
     return tar(files, links, ["tmp", "var/tmp", "run", "root", "uploads"])
 
 
-def recipes(peers, module):
+def recipes(peers: Path, module: Path) -> Recipes:
     """Further files and the configuration of each image, by the last part of its repository."""
     porter = module / "test/images/agnhost/porter"
     agnhost = {"agnhost": peers / "agnhost", **{name: porter / name for name in ["localhost.crt", "localhost.key"]}}
@@ -66,7 +68,7 @@ def recipes(peers, module):
     }
 
 
-def recipes_for_kind(peers: Path, module: Path) -> dict[str, tuple[dict[str, Path | bytes], dict[str, object]]]:
+def recipes_for_kind(peers: Path, module: Path) -> Recipes:
     """The recipes with what tests beyond conformance need. The wget of Debian's busybox crashes on `-T`."""
     found = recipes(peers, module)
     tools = programs({"wget": "wget", "printenv": "coreutils", "nsenter": "util-linux"})
@@ -86,7 +88,7 @@ def recipes_for_kind(peers: Path, module: Path) -> dict[str, tuple[dict[str, Pat
     }
 
 
-def write(path, peers, module, chosen=None):
+def write(path: Path, peers: Path, module: Path | None, chosen: Recipes | None = None) -> None:
     """Writes all images into one archive, as `docker save` does."""
     wanted = run(peers / "e2e.test", "--list-images").split()
     base, images = base_layer(), {}

@@ -13,14 +13,14 @@ PORT = 5999
 OCI = "application/vnd.oci.image"
 
 
-def redirect_suite(work):
+def redirect_suite(work: Path) -> None:
     """Makes the suite name its images in this registry."""
     keys = ["promoterE2eRegistry", "gcRegistry", "gcEtcdRegistry"]
     (work / "registries.json").write_text(json.dumps(dict.fromkeys(keys, f"127.0.0.1:{PORT}")))
     os.environ["KUBE_TEST_REPO_LIST"] = str(work / "registries.json")
 
 
-def fill(work):
+def fill(work: Path) -> None:
     blobs = work / "blobs"
     blobs.mkdir()
     with tarfile.open(work / "images.tar") as archive:
@@ -45,7 +45,7 @@ def fill(work):
                 (repository / "manifests" / reference).write_bytes(manifest)
 
 
-def command(work):
+def command(work: Path) -> list[Path | str]:
     return [Path(sys.executable), __file__, work / "registry"]
 
 

@@ -3,6 +3,7 @@
 import json
 import re
 from collections import Counter, defaultdict
+from pathlib import Path
 
 
 def name(spec):
@@ -15,7 +16,7 @@ def cause(spec):
     return f"{spec['State']}: {' '.join(message.split())[:300]}"
 
 
-def summarize(path, may_skip=False):
+def summarize(path: Path, may_skip: bool = False) -> bool:
     """Prints the summary and writes the log of each failure beside the report. True if all tests passed."""
     suites = json.loads(path.read_text())
     if not suites:

@@ -1,0 +1,51 @@
+"""The Rust tests of real nodes, each in a process of its own as under nextest."""
+
+import json
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from guest import Guest
+
+from lab import Failure, run
+
+# Tests without root start as root, and run the cluster as this user.
+NOBODY = 65534
+WITHOUT_ROOT = "rootless|without_root"
+# Regular expressions for the names of tests, by nextest's name of their program.
+ALL = {
+    "container-runtime::runtime": "^containers::",
+    "kubelet-lite::pods": "^real::",
+    "tests::e2e": f"^(pods|probes|node_features|node_monitoring|hardening|isolated_nodes|clean|survival)::|{WITHOUT_ROOT}",
+}
+QUICK = {"container-runtime::runtime": "^containers::(bounds::|devices::assigned)"}
+
+
+@dataclass(frozen=True)
+class Test:
+    program: Path
+    name: str
+
+    @property
+    def account(self) -> str:
+        return "user" if re.search(WITHOUT_ROOT, self.name) else "root"
+
+    def run(self, guest: Guest) -> None:
+        enter = guest.delegate(NOBODY) if self.account == "user" else ""
+        guest.run(f"{enter}\n{self.program} --include-ignored --exact {self.name}")
+
+
+def select(listing: Path, patterns: dict[str, str]) -> list[Test]:
+    """`listing` is nextest's list of the programs that it has built."""
+    built = json.loads(listing.read_text())["rust-binaries"] if listing.exists() else {}
+    tests = []
+    for name, pattern in patterns.items():
+        if name not in built:
+            raise Failure(f"{listing} lacks the program {name}: run `tests/run --all` first")
+        program = Path(built[name]["binary-path"])
+        names = [line.removesuffix(": test") for line in run(program, "--list", "--format=terse").splitlines()]
+        chosen = [Test(program, test) for test in names if re.search(pattern, test)]
+        if not chosen:
+            raise Failure(f"no test of {name} matches {pattern}")
+        tests += chosen
+    return tests
