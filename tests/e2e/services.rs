@@ -280,6 +280,8 @@ fn load_balancers_and_ingresses_lead_to_pods_and_policies_guard_them() {
     run(&mut openssl(&words(&format!("{new} -out {crt} -keyout {key}"))), "").ok();
     kubectl(&cluster, &format!("create secret tls a --cert={crt} --key={key}"));
     kubectl(&cluster, "create ingress a --rule=a.test/*=a:81,tls=a --rule=b.test/*=none:80");
+    curl_finds("HTTP/1.1 308", "-H Host:a.test 127.0.0.1");
+    kubectl(&cluster, "annotate ingress a nginx.ingress.kubernetes.io/ssl-redirect=false");
     curl_finds("hello from a", "-H Host:a.test 127.0.0.1");
     curl_finds(
         "HTTP/2 200",

@@ -62,7 +62,9 @@ pub fn forwarder(annotations: &str, backend: impl Fn() -> Arc<Backend>) -> Forwa
     let mut routes = Routes::default();
     for (annotations, rule) in [(annotations, "h/"), (PASSWORD, "h/admin")] {
         let mut spec = spec(rule);
-        spec["tls"] = json!([{"hosts": ["h"]}]);
+        if annotations.contains("ssl-redirect") {
+            spec["tls"] = json!([{"hosts": ["h"]}]);
+        }
         routes.add(&ingress("n", annotations, spec), |_| backend());
     }
     of_ingresses(routes)

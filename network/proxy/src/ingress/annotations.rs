@@ -4,6 +4,7 @@
 //! Other controllers have hundreds and gain more, so restrictions are recognized by the words of their
 //! names. [`HONOURED`] and [`KNOWN`] come first.
 
+use super::https_only::Https;
 use super::settings::Parse;
 use super::snippet::{SNIPPETS, Snippet};
 use super::views::Ingress;
@@ -142,6 +143,7 @@ impl<'a> Annotations<'a> {
                 || AUTH_TUNING.iter().any(|start| name.starts_with(start))
                     && self.get("auth-url").is_some();
             is_known && self.get(name) == Some(value.trim())
+                || Https::from_annotation(key, value).is_some()
         };
         let all = self.0.metadata.annotations.iter().flatten();
         let found = all.filter(|(key, value)| !is_honoured(key, value) && test(key, value));

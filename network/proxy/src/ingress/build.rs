@@ -11,6 +11,7 @@ use super::canary::{HEADER_PATTERN, is_canary};
 use super::certificates::{self, ByName, Certificates};
 use super::classes::{CLASS, CONTROLLER};
 use super::client_check::MATCH_SUBJECT;
+use super::https_only::hosts_with_tls;
 use super::links::Linker;
 use super::nginx_defaults::Hosts;
 use super::passwords::UserSecret;
@@ -55,6 +56,7 @@ pub fn build(pass: &mut Pass<'_>, expressions: &[Expressions]) -> (Ingresses, Ve
     let Pass { objects, finder, keys, supply, .. } = pass;
     let (mut routes, mut by_host, mut faults) = (Routes::default(), Certificates::new(), vec![]);
     routes.nginx_hosts = Hosts::new(&objects.ingresses);
+    routes.hosts_with_tls = hosts_with_tls(&objects.ingresses);
     let users =
         objects.named_secrets.iter().map(|(key, it)| (key, Arc::new(UserSecret::new(it.clone()))));
     let users = std::collections::HashMap::<_, _>::from_iter(users);

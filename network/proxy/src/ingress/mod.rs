@@ -22,6 +22,7 @@ mod edits;
 mod error_pages;
 pub mod explain;
 mod guards;
+mod https_only;
 pub mod limits;
 pub mod links;
 mod login_owner;

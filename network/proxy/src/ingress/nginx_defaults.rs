@@ -1,6 +1,6 @@
 //! The defaults of ingress-nginx, for the Ingresses that name its class.
 //!
-//! Its guards apply: the redirect to HTTPS, and HSTS. Its limits do not, because installations raise them in the
+//! Its guards apply, such as HSTS. Its limits do not, because installations raise them in the
 //! controller's ConfigMap, which no Ingress shows. An event names each default that stays different.
 
 use std::collections::HashSet;
@@ -16,10 +16,10 @@ use proxy_http::transport::Timeouts;
 use super::access::Access;
 use super::annotations::{Annotations, NGINX};
 use super::canary::is_canary;
-use super::classes::{CLASS, class};
+use super::classes::class;
 use super::pattern::has_operators;
 use super::routes::{ACME_CHALLENGES, Rule, Warning};
-use super::settings::{Https, Settings, is_regex, size};
+use super::settings::{Settings, is_regex, size};
 use super::snippet::SNIPPETS;
 use super::views::{Ingress, Path};
 use crate::https::local::is_local;
@@ -69,7 +69,6 @@ impl Hosts {
     /// The events about what a client of this Ingress would get otherwise from ingress-nginx.
     pub fn differences(&self, ingress: &Ingress, settings: &Settings) -> Vec<Warning> {
         let all = [
-            plain_http(ingress, settings),
             self.foreign_regex(ingress, settings),
             large_heads(Annotations(ingress)),
             other_defaults(ingress, settings),
@@ -118,24 +117,6 @@ impl<B> Rule<B> {
             && self.written.path.starts_with(ACME_CHALLENGES)
             && asked.path.readings.iter().all(|path| path.starts_with(ACME_CHALLENGES))
     }
-}
-
-/// For an Ingress that only its annotations show to be written for ingress-nginx.
-fn plain_http(ingress: &Ingress, settings: &Settings) -> Option<Warning> {
-    let mut keys = ingress.metadata.annotations.iter().flatten().map(|(key, _)| key);
-    let is_undecided = matches!(settings.https, Https::ByClass)
-        && !settings.has_nginx_defaults
-        && !ingress.spec.tls.is_empty()
-        && class(ingress).is_none_or(|name| name != CLASS && name != "traefik")
-        && Annotations(ingress).get("ssl-passthrough").is_none()
-        && keys.any(|key| key.starts_with(NGINX));
-    is_undecided.then(|| {
-        let message = format!(
-            "its paths are served over plain HTTP too, which ingress-nginx would redirect; set \
-             spec.ingressClassName to nginx, or {NGINX}ssl-redirect to true or false"
-        );
-        ("NoRedirect", message)
-    })
 }
 
 fn large_heads(annotations: Annotations<'_>) -> Option<Warning> {
@@ -196,6 +177,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::ingress::https_only::hosts_with_tls;
     use crate::ingress::routes::Routes;
     use crate::ingress::routes_test::{LOGIN, ingress, spec};
 
@@ -213,6 +195,7 @@ mod tests {
     fn routes(all: &[Arc<Ingress>]) -> Routes<()> {
         let mut routes = Routes::default();
         routes.nginx_hosts = Hosts::new(all);
+        routes.hosts_with_tls = hosts_with_tls(all);
         for one in all {
             routes.add(one, |_| ());
         }
@@ -220,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_class_redirects_a_host_for_which_any_of_its_ingresses_has_tls() {
+    fn every_class_redirects_a_host_for_which_any_of_its_ingresses_has_tls() {
         let moved = "permanent-redirect=https://b.test";
         for (own, annotations, younger, is_redirected) in [
             ("nginx a.test/ tls", "", "- b.test/ -", true),
@@ -235,8 +218,14 @@ mod tests {
             ("nginx a.test/ -", "ssl-redirect=true", "nginx a.test/x tls", true),
             ("nginx a.test/ -", "", "nginx *.test/ tls", true),
             ("nginx a.test/ -", "", "nginx b.test/ tls", false),
-            ("- a.test/ -", "", "nginx a.test/x tls", false),
-            ("traefik a.test/ tls", "", "- b.test/ -", false),
+            ("- a.test/ -", "", "nginx a.test/x tls", true),
+            ("- a.test/ -", "", "- a.test/x tls", true),
+            ("- a.test/ -", "", "- b.test/ tls", false),
+            ("- a.test/ tls", "", "- b.test/ -", true),
+            ("coracle a.test/ tls", "", "- b.test/ -", true),
+            ("traefik a.test/ tls", "", "- b.test/ -", true),
+            ("- a.test/ tls", "ssl-redirect=false", "- b.test/ -", false),
+            ("- a.test/ tls", "haproxy.org/ssl-redirect=false", "- b.test/ -", false),
         ] {
             let routes = routes(&[of_class(own, annotations), of_class(younger, "")]);
             let rule = routes.find("a.test", &proxy_http::path::Path::parse("/").unwrap()).unwrap();
@@ -254,11 +243,6 @@ mod tests {
             ("- a.test/ -", "", "unlike", false),
             ("nginx a.test/api -", "use-regex=true", "does not cover /apix", true),
             ("nginx a.test/api -", "", "does not cover", false),
-            ("- a.test/ tls", LOGIN, "plain HTTP", true),
-            ("- a.test/ tls", "ssl-redirect=false", "plain HTTP", false),
-            ("- a.test/ tls", "", "plain HTTP", false),
-            ("coracle a.test/ tls", LOGIN, "plain HTTP", false),
-            ("nginx a.test/ tls", LOGIN, "plain HTTP", false),
             ("nginx a.test/a/.* -", "", "no regular expression", true),
             ("nginx =a.test/admin -", LOGIN, "no regular expression", true),
             ("nginx b.test/a/.* -", "", "no regular expression", false),

@@ -5,20 +5,21 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
 use client::ObjectKey;
-use proxy_http::host::{for_host, for_named_host, wildcard};
+use proxy_http::host::{for_host, for_named_host};
 use proxy_http::path::Path;
 
 use super::access::Access;
 use super::annotations::Annotations;
 use super::canary::{Canary, Split};
 use super::client_check::{self, ClientCheck};
+use super::https_only::{Https, SecuredHosts};
 use super::links::Links;
 use super::nginx_defaults;
 use super::passthrough::{self, HostPassthrough};
 use super::passwords::UserSecret;
 use super::pattern::{Identity, Pattern, source};
 use super::rewrite::Template;
-use super::settings::{Https, Settings};
+use super::settings::Settings;
 use super::tenants::{ChosenNames, HostCheck, HostChecks, Tenants};
 use super::views::{self, Ingress, Target};
 use crate::edge::budget::Expressions;
@@ -36,6 +37,8 @@ pub struct Routes<B> {
     pub tenants: Tenants,
     /// Of all Ingresses, so it has to be set before the first is inserted.
     pub nginx_hosts: nginx_defaults::Hosts,
+    /// Of all Ingresses too.
+    pub hosts_with_tls: HashSet<String>,
     chosen_names: ChosenNames,
 }
 
@@ -127,7 +130,8 @@ impl<B: Default + PartialEq> Routes<B> {
         }
         self.tenants.add(ingress);
         self.chosen_names.add(ingress);
-        let (settings, secured) = (Arc::new(settings), SecuredHosts::of(ingress));
+        let settings = Arc::new(settings);
+        let secured = SecuredHosts::from_ingress(ingress);
         let mut new_rule = |(pattern, is_closed): (Pattern, bool),
                             host: &str,
                             path: &views::Path,
@@ -136,10 +140,11 @@ impl<B: Default + PartialEq> Routes<B> {
             let passes_tls = passed_hosts.contains(host);
             let is_tls_only = passes_tls && !settings.passthrough.allows_http;
             let has_nginx_tls = self.nginx_hosts.has_tls(ingress, host);
+            let has_tls = has_nginx_tls || secured.has(host) || self.hosts_with_tls.contains(host);
             let is_redirected = match settings.https {
-                Https::ByClass => has_nginx_tls && !settings.only_redirects(),
+                Https::Usual => has_tls && !settings.only_redirects(),
                 Https::Optional => false,
-                Https::HostsWithTls => has_nginx_tls || secured.has(host),
+                Https::HostsWithTls => has_tls,
                 Https::AllHosts => true,
             };
             Arc::new(Rule {
@@ -379,26 +384,5 @@ fn pattern(
             warnings.push(("InvalidPath", message));
             is_restricted.then_some((plain, true))
         }
-    }
-}
-
-/// The hosts in `spec.tls`.
-struct SecuredHosts<'a> {
-    named: HashSet<&'a str>,
-    has_all: bool,
-}
-
-impl<'a> SecuredHosts<'a> {
-    fn of(ingress: &'a Ingress) -> Self {
-        let entries = &ingress.spec.tls;
-        Self {
-            named: entries.iter().flat_map(|tls| &tls.hosts).map(String::as_str).collect(),
-            has_all: entries.iter().any(|tls| tls.hosts.is_empty()),
-        }
-    }
-
-    fn has(&self, host: &str) -> bool {
-        let is_named = |name: &str| self.named.contains(name);
-        self.has_all || is_named(host) || wildcard(host).is_some_and(|name| is_named(&name))
     }
 }

@@ -17,6 +17,7 @@ use super::canary::Split;
 use super::cors::Cors;
 use super::edits::{Action, Edit};
 use super::error_pages::ErrorPages;
+use super::https_only::Https;
 use super::links::Links;
 use super::nginx_defaults;
 use super::passthrough::Passthrough;
@@ -68,16 +69,6 @@ pub struct Settings {
     pub throttle: Option<Throttle>,
     pub error_pages: Option<ErrorPages>,
     backend_tls: Option<TlsOptions>,
-}
-
-/// The hosts whose clients are sent from HTTP to HTTPS.
-#[derive(Clone, Copy)]
-pub enum Https {
-    /// No annotation decides.
-    ByClass,
-    Optional,
-    HostsWithTls,
-    AllHosts,
 }
 
 /// Parses a value, or tells what is expected.
@@ -222,12 +213,14 @@ impl Reader<'_> {
     }
 
     fn https(&mut self) -> Https {
-        match ["force-ssl-redirect", "ssl-redirect"].map(|name| self.get(name, boolean)) {
+        let own = match ["force-ssl-redirect", "ssl-redirect"].map(|name| self.get(name, boolean)) {
             [Some(true), _] => Https::AllHosts,
             [_, Some(true)] => Https::HostsWithTls,
             [_, Some(false)] => Https::Optional,
-            [_, None] => Https::ByClass,
-        }
+            [_, None] => Https::Usual,
+        };
+        let all = self.annotations.0.metadata.annotations.iter().flatten();
+        all.filter_map(|(key, value)| Https::from_annotation(key, value)).fold(own, Https::max)
     }
 
     fn redirect(&mut self) -> Option<(StatusCode, Template)> {
@@ -359,7 +352,7 @@ mod tests {
             ("configuration-snippet=more_set_headers 'A: b; c';", "", ""),
             ("configuration-snippet=add_header A b; deny all;", closed, "configuration-snippet"),
             ("server-snippet=gzip on;", "IgnoredAnnotation", "server-snippet"),
-            ("haproxy.org/ssl-redirect=true", "IgnoredAnnotation", "haproxy.org/ssl-redirect"),
+            ("haproxy.org/path-rewrite=/", "IgnoredAnnotation", "haproxy.org/path-rewrite"),
             ("whitelist-source-range=10.0.0.0/8,office", closed, "whitelist-source-range"),
             ("denylist-source-range=10.0.0.0/33", closed, "denylist-source-range"),
             ("haproxy.org/whitelist-source-range=10.0.0.0/8", closed, "haproxy.org"),
