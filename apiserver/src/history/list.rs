@@ -44,7 +44,7 @@ struct Listing<'v> {
 }
 
 pub(super) async fn list(call: &Call) -> Result<Changes, Status> {
-    let view = &call.state.journal.view().await.map_err(refused)?;
+    let view = &super::tenure::view(call).await?;
     let mut listing = Listing {
         call,
         view,
@@ -66,8 +66,9 @@ pub(super) async fn list(call: &Call) -> Result<Changes, Status> {
         return Err(error);
     }
     if call.query.flag("health") {
-        changes.health =
-            Some(super::health::readable(call, &listing.selection, &mut listing.rights).await?);
+        changes.health = Some(
+            super::health::readable(call, view, &listing.selection, &mut listing.rights).await?,
+        );
     }
     let reach = view.reach(Some(&*call.path.namespace).filter(|it| !it.is_empty()));
     changes.reach =

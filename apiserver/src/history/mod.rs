@@ -20,6 +20,7 @@ mod rights;
 mod selection;
 mod serve;
 mod states;
+mod tenure;
 mod undo;
 mod volumes;
 

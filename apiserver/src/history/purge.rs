@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use apiserver_core::call::Call;
-use apiserver_core::journal::{Editor, Journal, Losses, Record, Search, Term};
+use apiserver_core::journal::{Editor, Journal, Losses, Record, Search, Term, View};
 use apiserver_core::registry::refused;
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use super::selection::Selection;
 
 struct Eraser<'c> {
     journal: &'c Journal,
+    view: View<'c>,
     selection: Selection,
     rights: Rights<'c>,
     is_dry_run: bool,
@@ -27,7 +28,7 @@ struct Eraser<'c> {
 #[async_trait]
 impl Editor for Eraser<'_> {
     async fn edit(&mut self, record: &Record) -> Result<Option<Bytes>, store_contract::Error> {
-        if !self.selection.matches(record) {
+        if !self.selection.matches(record) || !self.view.shows(record).await? {
             return Ok(None);
         }
         if !self.rights.reach("delete", record).await {
@@ -53,6 +54,7 @@ pub(super) async fn purge(call: &Call) -> Result<Purged, Status> {
     let search = selection.search().unwrap_or_else(Search::all);
     let mut eraser = Eraser {
         journal,
+        view: super::tenure::view(call).await?,
         selection,
         rights,
         is_dry_run: true,

@@ -75,7 +75,7 @@ async fn all(call: &Call, rights: &mut Rights<'_>) -> Result<Vec<Volume>, Status
 pub(super) async fn list(call: &Call) -> Result<Volumes, Status> {
     let mut rights = Rights::of(call);
     let mut items = distinct(all(call, &mut rights).await?);
-    let view = call.state.journal.view().await.map_err(refused)?;
+    let view = super::tenure::view(call).await?;
     let mut causes = Causes::new(&view);
     for volume in &mut items {
         let uid = volume.name.strip_prefix(PREFIX).unwrap_or_default();

@@ -43,7 +43,7 @@ pub use gaps::Gap;
 pub use keys::ROOT;
 pub use memory::PlanMemory;
 pub use reach::{Losses, Reach};
-pub use read::{Search, View};
+pub use read::{Search, Sight, View};
 pub use record::{Action, Record};
 pub use rewrite::Editor;
 pub use settings::{FreeSpace, Settings};

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use async_trait::async_trait;
 use base::order::Order;
 use bytes::Bytes;
 use store_contract::{Error, KeyRange, KeyValue, RangeRequest, RangeResponse};
@@ -21,6 +22,13 @@ use super::write::Journal;
 /// Packs that a view keeps expanded. The searches of one request mostly read the same few.
 const EXPANDED: usize = 8;
 
+/// The part of the journal that a view's user may see. The searches find nothing else.
+#[async_trait]
+pub trait Sight: Send + Sync {
+    /// May read `view` only through [`Cursor::next_of_all`].
+    async fn includes(&self, view: &View<'_>, record: &Record) -> Result<bool, Error>;
+}
+
 pub struct View<'j> {
     pub(super) journal: &'j Journal,
     pub revision: i64,
@@ -28,6 +36,7 @@ pub struct View<'j> {
     pub memory: Reservation<'j>,
     #[cfg(test)]
     pub(super) pack_reads: std::sync::atomic::AtomicUsize,
+    sight: Option<Box<dyn Sight + 'j>>,
     horizon: i64,
     losses: Losses,
     pub(super) remembered: Remembered,
@@ -121,6 +130,7 @@ impl Journal {
             memory: self.settings.plan_memory.reservation(),
             #[cfg(test)]
             pack_reads: 0.into(),
+            sight: None,
             horizon,
             losses,
             remembered,
@@ -140,7 +150,20 @@ impl Journal {
     }
 }
 
-impl View<'_> {
+impl<'j> View<'j> {
+    pub fn limited_to(mut self, sight: Box<dyn Sight + 'j>) -> Self {
+        self.sight = Some(sight);
+        self
+    }
+
+    /// True if the view's [`Sight`] includes a record.
+    pub async fn shows(&self, record: &Record) -> Result<bool, Error> {
+        match &self.sight {
+            Some(sight) => sight.includes(self, record).await,
+            None => Ok(true),
+        }
+    }
+
     pub fn search(&self, search: Search) -> Cursor<'_> {
         let search = Search { since: search.since.max(self.horizon), ..search };
         let mut cursor = Cursor { view: self, search, packs: &self.packs, found: Vec::new() };
@@ -233,6 +256,16 @@ impl View<'_> {
 
 impl Cursor<'_> {
     pub async fn next(&mut self) -> Result<Option<Record>, Error> {
+        while let Some(record) = self.next_of_all().await? {
+            if self.view.shows(&record).await? {
+                return Ok(Some(record));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The next record, also if it is out of the view's [`Sight`].
+    pub async fn next_of_all(&mut self) -> Result<Option<Record>, Error> {
         while let Some(((name, terms), rest)) = self.packs.split_last()
             && self.found.last().is_none_or(|newest| newest.revision < name.last)
         {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use apiserver_core::call::Call;
-use apiserver_core::journal::{Journal, Record};
+use apiserver_core::journal::{Journal, Record, View};
 use apiserver_core::registry::refused;
 use bytes::Bytes;
+use jiff::Timestamp;
 use resources::Status;
 use store_contract::{
     Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, KeyRange, KeyValue,
@@ -53,16 +54,28 @@ pub(in crate::history) async fn find(
 /// The selected records that the user may see, by the rule for their objects' changes.
 pub(in crate::history) async fn readable(
     call: &Call,
+    view: &View<'_>,
     selection: &Selection,
     rights: &mut Rights<'_>,
 ) -> Result<Vec<Health>, Status> {
     let verb = if selection.object.is_some() { "get" } else { "list" };
     let mut shown = Vec::new();
-    for health in all(&call.state.journal, &selection.namespace).await.map_err(refused)? {
+    for mut health in all(&call.state.journal, &selection.namespace).await.map_err(refused)? {
         let Object { group, resource, kind, namespace, name } = health.object.clone();
-        let record = Record { group, resource, kind, namespace, name, ..Record::default() };
+        let mut record = Record { group, resource, kind, namespace, name, ..Record::default() };
         let is_selected = selection.object.as_ref().is_none_or(|object| object.matches(&record));
-        if is_selected && rights.reach(verb, &record).await {
+        if !is_selected || !rights.reach(verb, &record).await {
+            continue;
+        }
+        // The record belongs to a name, which a former namespace may have had.
+        for period in std::mem::take(&mut health.periods) {
+            record.revision = period.from_revision;
+            record.time = period.from.parse().map_or(0, Timestamp::as_microsecond);
+            if view.shows(&record).await.map_err(refused)? {
+                health.periods.push(period);
+            }
+        }
+        if !health.periods.is_empty() {
             shown.push(health);
         }
     }

@@ -57,7 +57,7 @@ pub(super) async fn left_by_programs(
     since: i64,
     batch: u64,
 ) -> Result<Option<Value>, Status> {
-    let view = &call.state.journal.view().await.map_err(refused)?;
+    let view = &crate::history::tenure::view(call).await?;
     let mut cursor =
         view.search(Search::of([Term::object(&object.namespace, &object.name)]).after(since));
     let mut key = None;

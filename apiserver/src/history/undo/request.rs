@@ -28,7 +28,7 @@ use super::{
 };
 use crate::history::api::{Object, Options, Plan, Restore, Task, Undo};
 use crate::history::states::States;
-use crate::history::{cost, serve};
+use crate::history::{cost, serve, tenure};
 
 /// Microseconds without a further deletion after which the garbage collector counts as done.
 const QUIET: i64 = 500_000;
@@ -42,8 +42,8 @@ pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Res
     if request.to.is_none() && !request.objects.is_empty() {
         return Err(Status::bad_request("objects needs a time in the field to"));
     }
-    let (registry, view) =
-        (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
+    let registry = &call.state.registry;
+    let view = &tenure::view(call).await?;
     if !call.state.journal.settings.is_on {
         warnings.push(
             "this server records no changes, so the plan may take later ones back too".to_owned(),
@@ -161,8 +161,8 @@ async fn before_change(call: &Call, view: &View<'_>, request: &Undo) -> Result<T
 }
 
 pub async fn restore(call: &Call, warnings: &mut Vec<String>) -> Result<Plan, Status> {
-    let (registry, view) =
-        (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
+    let registry = &call.state.registry;
+    let view = &tenure::view(call).await?;
     registry.wait_for(view.revision).await?;
     let states = States { registry, view };
     view.memory.take(call.body.len() + cost::parsed(&call.body))?;

@@ -4,7 +4,7 @@ use objects::Identity;
 use serde_json::{Value, json};
 
 use super::{PREFIX, map};
-use crate::harness::{CONFIG_MAPS, World, admin};
+use crate::harness::{CONFIG_MAPS, TIMEOUT, World, admin, pod};
 
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 
@@ -85,4 +85,124 @@ async fn a_purge_erases_the_values_of_objects_that_the_user_may_delete_and_no_au
         let change = &world.changes(&format!("object={object}")).await[0];
         assert_eq!((&change["user"], &change["erased"]), (&json!("admin"), &json!(is_erased)));
     }
+}
+
+const SHOP: &str = "/api/v1/namespaces/shop";
+
+async fn create_shop(world: &World) {
+    world.post("/api/v1/namespaces", &json!({"metadata": {"name": "shop"}})).await.expect(201);
+}
+
+/// Does the work of the namespace's controller too.
+async fn delete_shop(world: &World) {
+    let mut marked = world.delete(SHOP).await.expect(200);
+    world.delete(&format!("{SHOP}/secrets")).await.expect(200);
+    marked["spec"]["finalizers"] = json!([]);
+    world.put(&format!("{SHOP}/finalize"), &marked).await.expect(200);
+}
+
+/// Lets `jane` do all with the resources of these API groups in a namespace, or in the cluster if that is empty.
+async fn grant_groups(world: &World, namespace: &str, groups: &[&str]) {
+    let base = "/apis/rbac.authorization.k8s.io/v1";
+    let metadata = json!({"name": format!("jane-{namespace}")});
+    let rule = json!({"apiGroups": groups, "resources": ["*"], "verbs": ["*"]});
+    let role = json!({"metadata": metadata, "rules": [rule]});
+    world.post(&format!("{base}/clusterroles"), &role).await.expect(201);
+    let binding = json!({"metadata": metadata, "roleRef": {"kind": "ClusterRole", "name": metadata["name"]},
+        "subjects": [{"kind": "User", "name": "jane"}]});
+    let bindings = match namespace {
+        "" => format!("{base}/clusterrolebindings"),
+        namespace => format!("{base}/namespaces/{namespace}/rolebindings"),
+    };
+    world.post(&bindings, &binding).await.expect(201);
+}
+
+#[tokio::test]
+async fn a_right_in_a_namespace_does_not_reach_a_former_namespace_of_that_name() {
+    let changes = format!("{PREFIX}/namespaces/shop/changes");
+    let undos = format!("{PREFIX}/namespaces/shop/undos");
+    // Each of the two rights that a record needs may be the one of the namespace.
+    for in_cluster in ["none.example", "history.coracle.io"] {
+        let mut world = World::recording().await;
+        create_shop(&world).await;
+        world.post(&format!("{SHOP}/secrets"), &map("former", "AAAA")).await.expect(201);
+        let time = jiff::Timestamp::now().to_string();
+        world.delete(&format!("{SHOP}/secrets/former")).await.expect(200);
+        let of_former = format!("{changes}?object=secret/former");
+        let deletion = world.get(&of_former).await.expect(200)["items"][0]["id"].clone();
+        delete_shop(&world).await;
+        create_shop(&world).await;
+        world.post(&format!("{SHOP}/secrets"), &map("own", "AAAA")).await.expect(201);
+        world.delete(&format!("{SHOP}/secrets/own")).await.expect(200);
+        grant_groups(&world, "", &[in_cluster]).await;
+        grant_groups(&world, "shop", &["", "history.coracle.io"]).await;
+
+        world.identify(Some(Identity::new("jane", &["system:authenticated"])));
+        let listed =
+            world.get(&format!("{changes}?all=true&values=true")).await.expect(200).to_string();
+        assert!(listed.contains("\"own\"") && !listed.contains("\"former\""), "{listed}");
+        world.get(&format!("{changes}?change={deletion}")).await.refusal(404);
+        world.post(&undos, &json!({"change": deletion})).await.refusal(404);
+        world.post(&undos, &json!({"object": "secret/former"})).await.refusal(404);
+        world
+            .post(&undos, &json!({"object": "secret/former", "to": {"time": time}}))
+            .await
+            .refusal(404);
+        world.post(&undos, &json!({"object": "secret/own"})).await.expect(200);
+        assert_eq!(world.delete(&of_former).await.expect(200)["values"], 0);
+
+        world.identify(admin());
+        world.post(&undos, &json!({"change": deletion})).await.expect(200);
+        assert_eq!(world.delete(&of_former).await.expect(200)["values"], 1);
+    }
+}
+
+#[tokio::test]
+async fn a_namespace_that_an_undo_has_brought_back_keeps_its_history() {
+    let mut world = World::recording().await;
+    create_shop(&world).await;
+    world.post(&format!("{SHOP}/secrets"), &map("earlier", "AAAA")).await.expect(201);
+    world.delete(&format!("{SHOP}/secrets/earlier")).await.expect(200);
+    delete_shop(&world).await;
+    world.undo(json!({"object": "namespace/shop"}), false).await.expect(200);
+    grant_groups(&world, "shop", &["", "history.coracle.io"]).await;
+
+    world.identify(Some(Identity::new("jane", &["system:authenticated"])));
+    let listed =
+        world.get(&format!("{PREFIX}/namespaces/shop/changes?object=secret/earlier")).await;
+    assert_eq!(listed.expect(200)["items"].as_array().map(Vec::len), Some(2));
+}
+
+#[tokio::test]
+async fn the_record_of_health_has_no_period_of_a_former_namespace() {
+    let mut world = World::recording().await;
+    let deployments = "/apis/apps/v1/namespaces/shop/deployments";
+    let labels = json!({"app": "web"});
+    let template = json!({"metadata": {"labels": labels}, "spec": pod("web")["spec"]});
+    let spec = json!({"selector": {"matchLabels": labels}, "template": template});
+    let periods = async |world: &World| {
+        let list =
+            world.get(&format!("{PREFIX}/namespaces/shop/changes?health=true")).await.expect(200);
+        list["health"][0]["periods"].as_array().map_or(0, Vec::len)
+    };
+    for count in [1, 2] {
+        if count == 2 {
+            world.delete(&format!("{deployments}/web")).await.expect(200);
+            delete_shop(&world).await;
+        }
+        create_shop(&world).await;
+        let web = json!({"metadata": {"name": "web"}, "spec": spec});
+        let mut web = world.post(deployments, &web).await.expect(201);
+        web["status"] = json!({"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "readyReplicas": 1});
+        world.put(&format!("{deployments}/web/status"), &web).await.expect(200);
+        let recorded = async {
+            while periods(&world).await < count {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, recorded).await.expect("a period");
+    }
+    grant_groups(&world, "shop", &["apps", "history.coracle.io"]).await;
+    world.identify(Some(Identity::new("jane", &["system:authenticated"])));
+    assert_eq!(periods(&world).await, 1);
 }
