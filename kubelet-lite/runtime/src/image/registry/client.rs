@@ -59,6 +59,8 @@ pub(super) struct Registry<'a> {
     /// The repository's name at this host.
     repository: String,
     credentials: Option<Credentials>,
+    /// True if this is a mirror, and the credentials are those for the registry. They need TLS.
+    borrows_credentials: bool,
     /// One for each set of authorities.
     clients: Vec<Client>,
     session: Mutex<Session>,
@@ -77,7 +79,7 @@ struct Session {
 
 impl<'a> Registry<'a> {
     /// Connects with the first request. The registry itself gets the pull's credentials before those
-    /// of the settings, a mirror only if it has none of its own.
+    /// of the settings, a mirror only if it has none of its own, and only over TLS.
     pub(super) fn new(
         reference: &'a Reference,
         mut endpoint: Endpoint,
@@ -89,6 +91,7 @@ impl<'a> Registry<'a> {
         Ok(Self {
             reference,
             repository: endpoint.repository(reference.repository()),
+            borrows_credentials: is_mirror && own.is_none() && credentials.is_some(),
             credentials: if is_mirror { own.or(credentials) } else { credentials.or(own) },
             clients: endpoint.clients().map_err(|reason| Error::Settings { reason })?,
             endpoint,
@@ -258,7 +261,8 @@ impl<'a> Registry<'a> {
         challenge: Challenge,
     ) -> Result<Option<HeaderValue>, Failure> {
         let is_own = self.is_own(target);
-        let credentials = self.credentials.as_ref().filter(|_| is_own);
+        let may_borrow = !self.borrows_credentials || is_https(target);
+        let credentials = self.credentials.as_ref().filter(|_| is_own && may_borrow);
         if let Some(token) = credentials.and_then(Credentials::registry_token) {
             let unfit = || self.denied("the registrytoken does not fit into a header".to_owned());
             return Ok(Some(auth::sensitive(&format!("Bearer {token}")).ok_or_else(unfit)?));
@@ -275,10 +279,14 @@ impl<'a> Registry<'a> {
         };
         let query = auth::token_query(service.as_deref(), scope.as_deref(), &self.repository);
         let (server, mut response) = match credentials.and_then(|one| one.refresh_form(&query)) {
-            Some(form) => self.post(self.parse(&realm, Tls::Needed)?, form).await?,
+            Some(form) => self.post(self.token_server(&realm)?, form).await?,
             None => {
                 let tls = if basic.is_some() { Tls::Needed } else { Tls::Optional };
-                let address = self.parse(&auth::token_address(&realm, &query), tls)?;
+                let address = auth::token_address(&realm, &query);
+                let address = match tls {
+                    Tls::Needed => self.token_server(&address)?,
+                    Tls::Optional => self.parse(&address, tls)?,
+                };
                 let known = Authorizations::from_iter(basic.map(|one| (origin(&address), one)));
                 self.follow(&Method::GET, &address, &HeaderMap::new(), &known, tls).await?
             }
@@ -297,6 +305,23 @@ impl<'a> Registry<'a> {
         }
         let unusable = |reason| self.failed(format!("the answer of {realm}: {reason}"));
         Ok(Some(auth::bearer(&answer).map_err(unusable)?))
+    }
+
+    /// The address of a token server that is to get credentials. Without TLS, it has to be the host that they are for.
+    fn token_server(&self, address: &str) -> Result<Uri, Error> {
+        let server = self.parse(address, Tls::Needed)?;
+        let own = self.parse(&self.own_origin(), Tls::Optional)?;
+        let is_same_host = server
+            .host()
+            .zip(own.host())
+            .is_some_and(|(server, own)| server.eq_ignore_ascii_case(own));
+        if is_https(&server) || is_same_host && !self.borrows_credentials {
+            return Ok(server);
+        }
+        Err(self.denied(format!(
+            "its token server {} would get the password without TLS; give that server an https:// address",
+            origin(&server)
+        )))
     }
 
     /// Follows no redirect, since the form has a secret.
@@ -509,7 +534,13 @@ impl<'a> Registry<'a> {
         self.session.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn denied(&self, reason: String) -> Error {
+    fn denied(&self, mut reason: String) -> Error {
+        if self.borrows_credentials && self.session().is_plain {
+            reason += &format!(
+                "; a mirror without TLS does not get the password for {}, so give it its own auth in registries.yaml",
+                self.reference.registry()
+            );
+        }
         Error::Denied { registry: self.name(), reference: self.reference.to_string(), reason }
     }
 
@@ -532,6 +563,10 @@ impl<'a> Registry<'a> {
         let host = if host == self.endpoint.host { "it" } else { host };
         self.failed(format!("{host} sent nothing for {} s", self.patience().as_secs())).into()
     }
+}
+
+fn is_https(address: &Uri) -> bool {
+    address.scheme_str() == Some("https")
 }
 
 /// Scheme, host and port.

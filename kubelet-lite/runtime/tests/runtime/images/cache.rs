@@ -31,7 +31,12 @@ impl Setup {
     async fn pull(&self, credentials: Option<Credentials>) -> String {
         let file = self.directory.path().join("registries.yaml");
         let endpoint = format!("http://{}", self.registry.address);
-        let settings = json!({ "mirrors": { "registry.test": { "endpoint": [endpoint] } } });
+        let mut settings = json!({ "mirrors": { "registry.test": { "endpoint": [endpoint] } } });
+        // A mirror without TLS gets only a password of its own.
+        if let Some(Credentials { username, password }) = &credentials {
+            let auth = json!({ "auth": { "username": username, "password": password } });
+            settings["configs"] = json!({ self.registry.address.to_string(): auth });
+        }
         fs::write(&file, settings.to_string()).unwrap();
         let registries = Registries {
             file: Some(file),

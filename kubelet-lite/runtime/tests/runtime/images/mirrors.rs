@@ -1,6 +1,7 @@
 //! Pulls by a node's settings. The registries' own names are on loopback too.
 
 use container_runtime::image::{Credentials, Error, ImageRecord, Reference, Registries, pull};
+use runtime_contract::PullAuth;
 
 use super::pulls::{credentials, version};
 use super::registry::{Access, Fault, Registry};
@@ -81,4 +82,48 @@ async fn broken_settings_ask_no_registry() {
     let refused = pull_by(&test, &yaml(&test, "mirrors: ["), &image, None).await.unwrap_err();
     assert!(refused.to_string().contains("registries.yaml"), "{refused}");
     assert_eq!(own.asked(), Vec::<String>::new());
+}
+
+/// A password, an identity token and a registry token.
+fn secrets() -> [Credentials; 3] {
+    ["u", PullAuth::TOKEN_USER, PullAuth::BEARER_USER]
+        .map(|user| Credentials { username: user.to_owned(), password: "p".to_owned() })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_without_tls_gets_no_secret_for_another_registry() {
+    // Without a scheme, a mirror on loopback is tried with TLS first.
+    for (access, scheme) in
+        [(Access::Basic, "http://"), (Access::Bearer, "http://"), (Access::Basic, "")]
+    {
+        let test = TestStore::new();
+        let mirror = Registry::start(access).await;
+        let text = format!("mirrors: {{'*': {{endpoint: ['{scheme}{}']}}}}", mirror.address);
+        let registries = Registries { mirrors_only: true, ..yaml(&test, &text) };
+        for secret in secrets() {
+            let failed = pull_by(&test, &registries, "registry.invalid/team/web:1", Some(secret));
+            let failed = failed.await.unwrap_err().to_string();
+            assert!(!mirror.has_seen_a_secret(), "{failed}");
+            assert!(failed.contains("give it its own auth"), "{failed}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_server_without_tls_gets_a_password_only_on_the_registrys_host() {
+    let test = TestStore::new();
+    let made = version("1");
+    let registry = Registry::start(Access::Bearer).await;
+    let tokens = Registry::start(Access::Open).await;
+    registry.add("1", &made.manifest, &[&made]);
+    let image = format!("{}/team/web:1", registry.address);
+    let registries = Registries::default();
+
+    registry.set_realm(&format!("localhost:{}", tokens.address.port()));
+    for secret in secrets() {
+        let failed = pull_by(&test, &registries, &image, Some(secret)).await.unwrap_err();
+        assert!(!tokens.has_seen_a_secret(), "{failed}");
+    }
+    registry.set_realm(&tokens.address.to_string());
+    pull_by(&test, &registries, &image, credentials("p")).await.unwrap();
 }

@@ -44,6 +44,10 @@ struct Content {
     asked: Vec<String>,
     /// The digest that it tells for every name.
     claimed: Option<String>,
+    /// The address of its token server, if that is another.
+    realm: Option<String>,
+    /// Requests with a password or another secret.
+    secrets: usize,
 }
 
 #[derive(Clone)]
@@ -114,6 +118,14 @@ impl Registry {
         self.content.lock().unwrap().claimed = Some(digest.to_owned());
     }
 
+    pub fn set_realm(&self, authority: &str) {
+        self.content.lock().unwrap().realm = Some(authority.to_owned());
+    }
+
+    pub fn has_seen_a_secret(&self) -> bool {
+        self.content.lock().unwrap().secrets > 0
+    }
+
     /// Authorized requests for manifests since the last call, as `method name?query x-team`.
     pub fn asked(&self) -> Vec<String> {
         std::mem::take(&mut self.content.lock().unwrap().asked)
@@ -135,6 +147,8 @@ impl Registry {
 
     fn answer(&self, request: &Request, form: &[u8]) -> Response<Body> {
         let path = request.uri().path();
+        let is_anonymous = ["", "Bearer any"].contains(&header(request.headers(), "authorization"));
+        self.content.lock().unwrap().secrets += usize::from(!is_anonymous || !form.is_empty());
         if path == "/token" {
             let scope = "repository%3Ateam%2Fweb%3Apull";
             if request.method() == "POST" {
@@ -160,7 +174,12 @@ impl Registry {
             let challenge = match self.access {
                 Access::Bearer => format!(
                     "Bearer realm=\"http://{}/token\",service=\"test registry\"",
-                    self.address
+                    self.content
+                        .lock()
+                        .unwrap()
+                        .realm
+                        .clone()
+                        .unwrap_or_else(|| self.address.to_string())
                 ),
                 Access::Open | Access::Basic => "Basic realm=\"test\"".to_owned(),
             };
