@@ -44,7 +44,7 @@ fn foreign_login(shell: &Shell, name: &str) -> &'static str {
         kubectl config set-credentials {name} --exec-command true --exec-arg '{WORDS}' \
             --exec-api-version client.authentication.k8s.io/v1beta1
         kubectl config set-context office --cluster {name} --user {name} --namespace 12e4567
-        chmod 640 .kube/config; chown 1:2 .kube/config"
+        chmod 600 .kube/config; chown 1:2 .kube/config"
     ));
     "kubectl config view --raw --minify --context office; stat -c '%a %u %g' .kube/config"
 }
@@ -116,6 +116,30 @@ fn the_layout_knows_every_entry_of_a_cluster() {
         "coracle restore all.tar.gz --force; coracle up -d --hardened; touch lib/data/.new-1-0",
     );
     assert_eq!(shell.ok("coracle rm >&2; find lib -mindepth 1"), "");
+}
+
+#[test]
+fn a_kubeconfig_that_gets_a_key_is_closed_to_other_users() {
+    let shell = Shell::new();
+    shell.ok("umask 022; mkdir .kube; touch .kube/config exported");
+    let mode = |file: &str| shell.ok(&format!("stat -c %a {file}"));
+    shell.ok("kind create cluster");
+    assert_eq!(mode(".kube/config"), "600");
+    // As an earlier release has left it.
+    shell.ok("chmod 644 .kube/config; coracle up -d --cluster kind");
+    assert_eq!(mode(".kube/config"), "600");
+    shell.ok("kind export kubeconfig --kubeconfig exported");
+    assert_eq!(mode("exported"), "600");
+    for command in [
+        "kind get kubeconfig",
+        "certs kubeconfig user --client-name jane --data-dir clusters/kind/data",
+        "token create --print-kubeconfig --kubeconfig clusters/kind/data/admin.kubeconfig",
+    ] {
+        shell.ok(&format!("umask 022; rm -f printed; coracle {command} >printed"));
+        assert_eq!(mode("printed"), "600", "{command}");
+    }
+    shell.ok("chmod 644 .kube/config; kind delete cluster");
+    assert_eq!(mode(".kube/config"), "644");
 }
 
 #[test]

@@ -112,6 +112,7 @@ async fn perform(command: Command) -> anyhow::Result<()> {
         }
         Command::Kubeconfig(cluster) => {
             let (admin, servers) = list(&Access::choose(&cluster, Intent::Use)?).await?;
+            base::file::make_output_private()?;
             println!("{:#}", kubeconfig(&admin, &servers)?);
             Ok(())
         }

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, ErrorKind, Write};
+use std::os::fd::AsFd;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,6 +65,27 @@ fn create_beside(path: &Path) -> io::Result<(PathBuf, File)> {
             opened => return Ok((temporary, opened?)),
         }
     }
+}
+
+/// Takes the rights of its group and of other users from a file that is to get a secret. A terminal, a pipe or a device
+/// stays as it is.
+pub fn make_private(file: &File) -> io::Result<()> {
+    let found = file.metadata()?;
+    let mode = found.permissions().mode();
+    if !found.is_file() || mode & 0o077 == 0 {
+        return Ok(());
+    }
+    file.set_permissions(Permissions::from_mode(mode & PRIVATE)).map_err(|error| {
+        let message = format!(
+            "other users could read the key in that file, whose mode cannot be changed ({error}); choose a file of your own"
+        );
+        io::Error::new(error.kind(), message)
+    })
+}
+
+/// [`make_private`] for the file to which the shell has redirected standard output, with the mode of the umask.
+pub fn make_output_private() -> io::Result<()> {
+    make_private(&io::stdout().as_fd().try_clone_to_owned()?.into())
 }
 
 /// Renames `from` to `to`, which it replaces atomically.

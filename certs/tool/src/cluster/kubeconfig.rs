@@ -92,6 +92,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
              start the cluster with --tls-san {host}"
         );
     }
+    base::file::make_output_private()?;
     print_line(kubeconfig.render().trim_end())
 }
 

@@ -73,6 +73,7 @@ impl Call {
                 let cluster = self.require(name.get()?)?;
                 let server =
                     address.is_internal().then(|| self.unique_url(&cluster)).transpose()?;
+                base::file::make_output_private()?;
                 println!("{}", cluster.kubeconfig(server.as_deref())?);
             }
             Command::Export(Export::Kubeconfig { name, file, address }) => {

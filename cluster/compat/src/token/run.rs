@@ -72,6 +72,7 @@ async fn create_token(
     }
     let token = create.token()?;
     let output = if create.print_kubeconfig {
+        base::file::make_output_private()?;
         render(kubeconfig, &token)?
     } else if create.print_join_command {
         let (admin, token, key) =

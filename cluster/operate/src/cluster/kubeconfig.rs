@@ -105,12 +105,6 @@ impl Cluster {
                 }
             };
             chosen.with_rights_for(file, || edit(file, seen, &name, &change))?;
-            if file.metadata().is_ok_and(|found| found.mode() & 0o004 != 0) {
-                eprintln!(
-                    "warning: {} has the administrator's key, and its mode lets all users read it",
-                    file.display()
-                );
-            }
         }
         *settings = chosen;
         self.save(settings).map(|()| told)
@@ -273,7 +267,8 @@ fn forget(config: &mut Value, name: &str) {
     }
 }
 
-/// Changes the file under the lock that kubectl takes, if its cluster `name` is still that of `seen`.
+/// Changes the file under the lock that kubectl takes, if its cluster `name` is still that of `seen`. A file that then
+/// has the user `name`, and thus a key, is closed to other users.
 pub(super) fn edit(
     path: &Path,
     seen: &Value,
@@ -290,11 +285,22 @@ pub(super) fn edit(
     let outcome = read(path).and_then(|before| {
         let mut config = before.clone();
         change(&mut config);
+        let [_, user, _] = entries(&config, name);
+        let close = || match files::optional(File::open(path))? {
+            Some(file) if user.is_some_and(is_as_added) => base::file::make_private(&file),
+            _ => Ok(()),
+        };
         if config == before {
-            return Ok(());
+            return Ok(close()?);
         }
         let is_as_seen = entries(&before, name)[0] == entries(seen, name)[0];
         ensure!(is_as_seen, "another program has just changed {name}; try again");
+        let is_read_only = path.metadata().is_ok_and(|found| found.permissions().readonly());
+        ensure!(
+            !is_read_only,
+            "it is read-only; make it writable, or name another file with --kubeconfig"
+        );
+        close()?;
         write(path, &render(&config)?)
     });
     outcome.with_context(files::cannot("change", path)).and(files::remove(&lock))
@@ -306,10 +312,6 @@ fn write(path: &Path, text: &str) -> anyhow::Result<()> {
         let target = path.read_link().map_or(path.to_owned(), |to| files::parent(path).join(to));
         return files::write(&target, files::PRIVATE, text.as_bytes());
     };
-    ensure!(
-        !former.permissions().readonly(),
-        "it is read-only; make it writable, or name another file with --kubeconfig"
-    );
     let mut file = File::options().write(true).open(path)?;
     let is_refusal = |error: &std::io::Error| {
         matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ResourceBusy)
