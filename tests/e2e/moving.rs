@@ -99,6 +99,44 @@ const DATABASE: &str = "---
   volumes: [{name: d, persistentVolumeClaim: {claimName: NAME}}]}}";
 
 #[test]
+fn a_volume_beside_other_files_of_its_disk_is_closed_through_restores_and_the_bin() {
+    let shell = Shell::new().with_data_dir("data");
+    let kubectl = "kubectl --kubeconfig data/admin.kubeconfig";
+    let read_rows = || {
+        eventually("the pod reads its rows", || {
+            shell.run(&format!("{kubectl} exec db -- cat /d/rows")).stdout.trim() == "saved"
+        });
+        let list = "setpriv --reuid 4321 --regid 4321 --clear-groups ls";
+        shell.ok(&format!("{list} disk/photos"));
+        for volume in shell.ok("ls -d disk/pvc-*").lines() {
+            shell.refuses(&format!("{list} {volume}/"), "Permission denied");
+        }
+    };
+    shell.ok("chmod 711 .; mkdir -m755 disk disk/photos");
+    let flags = "--runtime containers --node-name one --volumes-dir disk";
+    start(&shell, flags);
+    shell.ok(&format!("echo '{}' | {kubectl} create -f -", DATABASE.replace("NAME", "db")));
+    eventually("the volume", || shell.run("cd disk/pvc-* && echo saved >rows").succeeded());
+    read_rows();
+
+    shell.ok("coracle backup file --volumes; cd disk/pvc-*; echo ruined >rows");
+    shell.ok("coracle down; coracle restore file --force");
+    start(&shell, flags);
+    read_rows();
+
+    shell.ok(&format!("{kubectl} delete pod/db pvc/db --now"));
+    eventually("the bin", || shell.ok("ls -A disk/.coracle-private").is_empty());
+    shell.ok("coracle undo pod/db --yes");
+    read_rows();
+
+    shell.ok(
+        "(cd disk/pvc-*; echo ruined >rows); coracle restore file --object pod/db --yes --force",
+    );
+    read_rows();
+    shell.ok("coracle down");
+}
+
+#[test]
 fn volumes_on_a_disk_outlast_a_restore_and_an_import() {
     let shell = Shell::new().with_data_dir("data");
     let kubectl = "kubectl --kubeconfig data/admin.kubeconfig";

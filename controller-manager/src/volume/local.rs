@@ -16,8 +16,8 @@ use kube::Client;
 use kube::api::{DeleteParams, Patch};
 use local_volumes::pattern::{self, PATH_PATTERN};
 use local_volumes::{
-    AMONG_VOLUMES, EPHEMERAL_CLAIM, Location, NEEDS_NEW_DIRECTORY, PATH_ON_DISK, SHARED_BY,
-    UNPLACED, locate,
+    AMONG_VOLUMES, DeedLink, EPHEMERAL_CLAIM, Location, NEEDS_NEW_DIRECTORY, PATH_ON_DISK,
+    SHARED_BY, UNPLACED, locate,
 };
 use serde_json::{Value, json};
 use tokio::fs;
@@ -541,7 +541,8 @@ impl Remover {
         // Always in the own directory and after the volume's name: the object could point anywhere.
         let path = local_volume::place(&self.config.directory, volume.name(), volume.path());
         // Only a kubelet knows which disks its node may use.
-        let is_on_disk = volume.annotation(PATH_ON_DISK).is_some();
+        let is_on_disk = volume.annotation(PATH_ON_DISK).is_some()
+            || DeedLink::read(&self.config.directory, &path).is_some();
         if let Some(host) =
             volume.only_host().filter(|host| is_on_disk || *host != self.config.node)
         {

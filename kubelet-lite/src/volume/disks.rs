@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use base::file::optional;
 use client::local_volume::create_directory;
-use local_volumes::access::{close_parent, require_trusted_deeds};
+use local_volumes::access::{has_public_link, protect_entry, require_trusted_deeds};
 use local_volumes::users::is_same;
 use local_volumes::{AMONG_VOLUMES, Deed, Location, Missing, Provenance, UNPLACED, Volume, locate};
 
@@ -107,8 +107,7 @@ impl Disks {
             if entry.is_symlink() {
                 optional(fs::remove_file(&entry))?;
             }
-            close_parent(volumes);
-            return Ok(entry);
+            return Ok(protect_entry(&entry)?.map_or(entry, |deed| deed.data()));
         }
         require_trusted_deeds(&deed.disk)?;
         if let Some(written) = Deed::read(&deed.disk, &deed.entry)? {
@@ -166,6 +165,22 @@ pub fn require_named_disk(volumes: &Path, object: &client::light::Volume) -> io:
 pub fn require_shared(volume: &Volume) -> io::Result<()> {
     let named = volume.deed().ok_or_else(|| io::Error::other("the volume names no disk"))?;
     match Deed::read(&named.disk, &named.entry)? {
+        Some(deed)
+            if !deed.is_released()
+                && !deed.is_aside()
+                && deed == named.in_private()
+                && deed != named =>
+        {
+            // This node mounts the path that the object names.
+            if !has_public_link(&deed) {
+                return Err(io::Error::other(format!(
+                    "the link to {0} is missing; move other files away, and run `ln -sr {0} {1}`",
+                    deed.data().display(),
+                    named.data().display()
+                )));
+            }
+            deed.require_no_links()
+        }
         Some(deed) if !deed.is_released() => named.require_no_links(),
         _ => Err(io::Error::other(format!(
             "mount the shared file system at {} on this node",
@@ -178,6 +193,7 @@ pub fn require_shared(volume: &Volume) -> io::Result<()> {
 mod tests {
     use std::os::unix::fs::{PermissionsExt, chown};
 
+    use local_volumes::access::exposed;
     use local_volumes::{DEEDS, NEEDS_NEW_DIRECTORY, Origin, PATH_ON_DISK, SHARED_BY};
     use objects::local_volume::{OF_K3S, PROVISIONED_BY, PROVISIONER};
     use serde_json::json;
@@ -260,6 +276,43 @@ mod tests {
                 fs::set_permissions(&disk, fs::Permissions::from_mode(mode))?;
                 let outcome = Disks::default().place(&volumes, &volume);
                 assert_eq!(outcome.is_ok(), is_placed, "{planted} {is_shared}: {outcome:?}");
+            }
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_new_volume_is_closed_wherever_it_lies_and_passes_through_the_bin() -> io::Result<()> {
+        // A path below the disk, and whether the volume is shared.
+        for (disk, path, is_shared) in [("volumes", "pvc-a", false), ("nfs", "db", true)] {
+            let root = tempfile::tempdir_in("/tmp")?;
+            let volumes = root.path().join("volumes");
+            let named = root.path().join(disk).join(path);
+            let photos = named.with_file_name("photos");
+            fs::create_dir_all(&photos)?;
+            for directory in photos.ancestors().take(3) {
+                fs::set_permissions(directory, fs::Permissions::from_mode(0o755))?;
+            }
+            let mut annotations = json!({PROVISIONED_BY: PROVISIONER, PATH_ON_DISK: path});
+            if is_shared {
+                annotations[SHARED_BY] = "a".into();
+            }
+            let volume = Volume::from_object(&json!({
+                "metadata": {"name": "pvc-a", "annotations": annotations},
+                "spec": {"hostPath": {"path": named}},
+            }));
+            Disks::default().place(&volumes, &volume)?;
+            fs::write(named.join("rows"), "")?;
+            let bin = Bin::of(&volumes);
+            bin.put(&volumes.join("pvc-a"), 1)?;
+            assert!(!named.exists() && bin.take("pvc-a")? && named.join("rows").exists());
+            assert!(exposed(&named).is_none() && exposed(&photos).is_some(), "{disk}");
+            assert!(matches!(locate(&volumes, &volume)?, Location::OnDisk { .. }));
+            if is_shared {
+                require_shared(&volume)?;
+                fs::remove_file(&named)?;
+                std::os::unix::fs::symlink(&photos, &named)?;
+                assert!(require_shared(&volume).is_err());
             }
         }
         Ok(())

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use base::file::{self, Survives, list, optional, parent};
 
 use crate::deed::create_private;
-use crate::{DEEDS, Deed, PRIVATE, users};
+use crate::{DEEDS, Deed, PRIVATE, Provenance, users};
 
 const OTHERS_MAY_ENTER: u32 = 0o001;
 const OTHERS_MAY_WRITE: u32 = 0o002;
@@ -91,8 +91,40 @@ fn close(directory: &Path) -> io::Result<()> {
 
 /// Creates a volume's directory as an entry of the node's directory of volumes.
 pub fn create_entry(entry: &Path) -> io::Result<()> {
-    close_parent(parent(entry));
-    client::local_volume::create_directory(entry)
+    let data = protect_entry(entry)?.map_or_else(|| entry.to_owned(), |deed| deed.data());
+    client::local_volume::create_directory(&data)
+}
+
+/// Prepares the place of a volume that is an entry of the node's directory of volumes. If that directory cannot be closed,
+/// the entry becomes a link through the returned deed, whose data the caller makes. A directory that exists stays where
+/// it is. Idempotent.
+pub fn protect_entry(entry: &Path) -> io::Result<Option<Deed>> {
+    let volumes = parent(entry);
+    let name = entry.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let is_closed = close_parent(volumes);
+    if entry.is_symlink() {
+        return Deed::behind(volumes, entry);
+    }
+    if is_closed || entry.try_exists()? {
+        return Ok(None);
+    }
+    let deed = Deed { disk: volumes.to_owned(), path: Path::new(PRIVATE).join(&name), entry: name };
+    if deed.is_released() {
+        return Err(io::Error::other(
+            "the bin has former files of this volume; bring them back, or purge them",
+        ));
+    }
+    let linked = prepare_private(volumes)
+        .and_then(|()| deed.write(volumes, Provenance::Provisioned))
+        .and_then(|()| deed.link(volumes));
+    linked.map_err(|error| {
+        let message = format!(
+            "{error}; or close {} to the host's other users, as with `chmod o-rwx`",
+            volumes.display()
+        );
+        io::Error::new(error.kind(), message)
+    })?;
+    Ok(Some(deed))
 }
 
 /// The place for a volume to which its class gives the path of `named`. A directory that exists stays where it is.
@@ -223,7 +255,6 @@ pub(crate) fn remove_public_link(deed: &Deed) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Provenance;
 
     /// A directory that all users can reach, with an open disk in it.
     fn open_root() -> io::Result<tempfile::TempDir> {
@@ -361,11 +392,16 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_of_volumes_is_closed_unless_it_has_open_ones() -> io::Result<()> {
+    fn a_new_entry_is_closed_and_an_older_one_stays_where_it_is() -> io::Result<()> {
         let used = open_root()?;
-        open(&used.path().join("disk/pvc-old"))?;
-        create_entry(&used.path().join("disk/pvc-a"))?;
-        assert!(exposed(&used.path().join("disk/pvc-old")).is_some());
+        let volumes = used.path().join("disk");
+        open(&volumes.join("pvc-old"))?;
+        for name in ["pvc-a", "pvc-a", "pvc-old"] {
+            create_entry(&volumes.join(name))?;
+            fs::write(volumes.join(name).join("rows"), "")?;
+        }
+        assert_eq!(exposed_volumes(&volumes)?, [volumes.join("pvc-old").canonicalize()?]);
+        assert!(volumes.join(PRIVATE).join("pvc-a/rows").exists());
 
         let root = open_root()?;
         create_entry(&root.path().join("disk/pvc-a"))?;

@@ -230,8 +230,12 @@ impl Deed {
             let _lock = lock(&self.disk)?;
             self.finish_move()?;
         }
-        crate::access::add_public_link(self);
-        let disk = if is_same(&self.disk, volumes) { Path::new("") } else { self.disk.as_path() };
+        let is_among_volumes = is_same(&self.disk, volumes);
+        // Otherwise the entry is that link.
+        if !is_among_volumes || self.public_path() != Path::new(&self.entry) {
+            crate::access::add_public_link(self);
+        }
+        let disk = if is_among_volumes { Path::new("") } else { self.disk.as_path() };
         set_link(&volumes.join(&self.entry), &disk.join(DEEDS).join(&self.entry).join(DATA))
     }
 

@@ -11,9 +11,7 @@ use objects::local_volume::{OF_K3S, PREFIX, PROVISIONED_BY, PROVISIONER};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{
-    Deed, DeedLink, NEEDS_NEW_DIRECTORY, Origin, PATH_ON_DISK, PATTERN_PATH, SHARED_BY, users,
-};
+use crate::{Deed, DeedLink, NEEDS_NEW_DIRECTORY, Origin, PATH_ON_DISK, PATTERN_PATH, users};
 
 /// The fields of a PersistentVolume that decide where its data lies.
 #[derive(Clone, Debug)]
@@ -25,7 +23,6 @@ pub struct Volume {
     path_on_disk: Option<PathBuf>,
     pattern_path: Option<PathBuf>,
     needs_new_directory: bool,
-    is_shared: bool,
     /// Unix time.
     created: i64,
 }
@@ -41,7 +38,6 @@ impl Volume {
             path_on_disk: annotation(PATH_ON_DISK).map(PathBuf::from),
             pattern_path: annotation(PATTERN_PATH).map(PathBuf::from),
             needs_new_directory: annotation(NEEDS_NEW_DIRECTORY).is_some(),
-            is_shared: annotation(SHARED_BY).is_some(),
             created: created.map_or(i64::MAX, |time| time.0.as_second()),
         }
     }
@@ -86,17 +82,10 @@ impl Volume {
 
     /// Decides where the files of a volume without a deed are to lie. `named` is its [`Self::deed`].
     ///
-    /// The host's other users cannot reach that place, unless files lie there already or other nodes share it.
+    /// The host's other users cannot reach that place, unless files lie there already.
     pub fn prepare_place(&self, named: &Deed) -> io::Result<Deed> {
         if self.is_restored() {
             return crate::exchange::aside(named);
-        }
-        if self.is_shared {
-            // The other nodes mount the path that the object names.
-            named.require_no_links()?;
-            crate::access::require_not_planted(named)?;
-            crate::access::close_parent(parent(&named.data()));
-            return Ok(named.clone());
         }
         crate::access::protect(named)
     }
@@ -191,12 +180,15 @@ fn locate_on_disk(
 ) -> io::Result<Option<Location>> {
     let linked = DeedLink::read(directory, &entry).map(|link| link.disk);
     let is_linked = linked.is_some();
-    let Some(disk) = linked.or_else(|| Some(volume.deed()?.disk)) else { return Ok(None) };
+    let name = entry.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    // A restore brings the deed of a private entry back without its link.
+    let own = || Deed::read(directory, &name).ok()?.filter(|deed| !deed.is_released());
+    let disk = linked.or_else(|| Some(volume.deed().or_else(own)?.disk));
+    let Some(disk) = disk else { return Ok(None) };
     // A restore or the user has brought the data to the node.
     if !is_linked && entry.is_dir() {
         return present(entry).map(Some);
     }
-    let name = entry.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let cause = match Deed::read(&disk, &name)? {
         None if volume.is_of_k3s() && !is_linked => return Ok(None),
         None => format!("{} does not have it: mount that disk", disk.display()),
@@ -325,7 +317,6 @@ mod tests {
                 path_on_disk: None,
                 pattern_path: None,
                 needs_new_directory: false,
-                is_shared: false,
                 created: 5,
             };
             let found = format!("{:?}", locate(&directory, &volume)?);

@@ -73,10 +73,7 @@ impl Host {
         let (mount, below) = self.on_machine(node, &named.disk).or(shared)?;
         let disk: PathBuf =
             mount.canonicalize().ok()?.components().chain(below.components()).collect();
-        let deed = Deed::read(&disk, &named.entry).ok()??;
-        let is_direct = |path: PathBuf| path.canonicalize().is_ok_and(|real| real == path);
-        (is_direct(deed.data()) && is_direct(deed.directory()) && !deed.is_released())
-            .then_some(deed)
+        direct_deed(&disk, &named.entry)
     }
 
     /// Finds what a pod on this host sees. `object` is the PersistentVolume of `volume`.
@@ -89,11 +86,19 @@ impl Host {
         if entry.is_dir() && !entry.is_symlink() {
             return Ok(Location::Own(entry));
         }
-        if let Some(deed) = self.deed_on_machine(&volume.node, object) {
+        let private = || direct_deed(&entry.parent()?.canonicalize().ok()?, &volume.directory);
+        if let Some(deed) = self.deed_on_machine(&volume.node, object).or_else(private) {
             return Ok(Location::OnDisk { entry, deed });
         }
         Ok(Location::Missing(Missing::new(entry, None)))
     }
+}
+
+/// The deed of a volume in use, unless a link lies on the way to it or to its data. `disk` is a real path.
+fn direct_deed(disk: &Path, entry: &str) -> Option<Deed> {
+    let deed = Deed::read(disk, entry).ok()??;
+    let is_direct = |path: PathBuf| path.canonicalize().is_ok_and(|real| real == path);
+    (is_direct(deed.data()) && is_direct(deed.directory()) && !deed.is_released()).then_some(deed)
 }
 
 #[cfg(test)]

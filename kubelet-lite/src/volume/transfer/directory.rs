@@ -80,8 +80,10 @@ impl Directory {
     pub fn restore(&self, input: &mut dyn Read) -> io::Result<()> {
         self.remove_unfinished()?;
         // A volume on a named disk has got its protection with its deed.
-        if parent(parent(&self.staging)) == self.parent() {
-            local_volumes::access::close_parent(self.parent());
+        if parent(parent(&self.staging)) == self.parent()
+            && let Some(deed) = local_volumes::access::protect_entry(&self.path)?
+        {
+            return Self::on_disk(&deed).restore(input);
         }
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.staging)?;
         let outcome = unpack(input, &self.staging)
