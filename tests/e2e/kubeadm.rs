@@ -97,6 +97,40 @@ fn hosts_join_by_the_printed_commands_and_leave_by_reset() {
     }
 }
 
+#[test]
+fn volumes_stay_through_a_reset_while_their_cluster_goes_on() {
+    let first = Host::new(11);
+    let printed = first.start("init --upload-certs", "a").ok();
+    let as_server =
+        printed.lines().find(|line| line.contains("--control-plane")).expect("a command");
+    let as_worker = first.kubeadm("token create --print-join-command").ok();
+    let write_rows = |host: &Host| {
+        let volume = host.directory.path().join("data/volumes/pvc-1-2-3-4-5");
+        fs::create_dir_all(&volume).expect("created");
+        fs::write(volume.join("rows"), "").expect("written");
+        volume.join("rows")
+    };
+    for (number, name, join) in [(12, "b", as_worker.as_str()), (13, "c", as_server)] {
+        let host = Host::new(number);
+        host.start(join, name).ok();
+        let rows = write_rows(&host);
+        let reset = host.kubeadm("reset -f");
+        assert!(
+            rows.exists() && reset.stderr.contains("volumes stays"),
+            "{name}: {}",
+            reset.stderr
+        );
+        host.kubeadm("reset -f").ok();
+        // Not even a cluster of its own in that directory takes them along.
+        host.start("init", name).ok();
+        host.kubeadm("reset -f").ok();
+        assert!(rows.exists(), "{name}");
+    }
+    let rows = write_rows(&first);
+    first.kubeadm("reset -f").ok();
+    assert!(!rows.exists(), "the only server has taken the cluster along");
+}
+
 /// Upstream's `kubeadm reset` empties the directory that this path leads to.
 #[test]
 fn a_workers_data_is_not_behind_the_kubelets_path() {

@@ -271,7 +271,7 @@ done
 ! grep -q -s Coracle "$bin/k3s-killall.sh" || rm -f "$bin/k3s-killall.sh"
 rm -f "$config.d/zz-install.yaml" "$unit.d/k3s.conf" "$0"
 systemctl daemon-reload
-echo "the cluster's data is deleted; $bin/coracle, the backups, and your own settings and manifests stay"
+echo "the cluster's data is deleted; $bin/coracle, the backups, your own settings and manifests, and what is named above stay"
 END
 }
 

@@ -1,4 +1,4 @@
-//! `reset`: takes this host out of its cluster, and deletes its data directory.
+//! `reset`: takes this host out of its cluster, and deletes its data directory. Volumes stay while their cluster does.
 
 use anyhow::{Context, ensure};
 use local::choice::{ClusterChoice, DATA_DIR_VARIABLE, Intent, Reason};
@@ -67,9 +67,10 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     if !arguments.force && !is_harmless {
-        local::output::confirm_deletion(&format!(
-            "{directory}, with this host's store, keys and volumes"
-        ))?;
+        let keeps_volumes =
+            cluster(&host)?.goes_on_elsewhere() || data_dir::volumes::are_kept(&host.data_dir);
+        let contents = if keeps_volumes { "store and keys" } else { "store, keys and volumes" };
+        local::output::confirm_deletion(&format!("{directory}, with this host's {contents}"))?;
     }
     phases::run(&chosen, &host)
 }

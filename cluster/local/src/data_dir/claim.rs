@@ -186,6 +186,7 @@ pub fn hold(path: &Path) -> anyhow::Result<File> {
 pub fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
     let is_expected = |name: &String| {
         is_harmless(path, name)
+            || name == Entry::Volumes.name() && super::volumes::are_kept(path)
             || Entry::named(name).is_some_and(|entry| BEFORE_FIRST_START.contains(&entry))
     };
     match files::names(path)?.into_iter().find(|name| !is_expected(name)) {

@@ -85,7 +85,7 @@ entries! {
     // Nodes.
     NodeName                "node-name"                 Otherwise   File;
     Runtime                 "runtime"                   Otherwise   Tree;
-    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", ".bin", ".coracle-users", ".coracle-volumes", "restoring", "replaced-#-#-#"]);
+    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", ".bin", ".coracle-kept", ".coracle-users", ".coracle-volumes", "restoring", "replaced-#-#-#"]);
     Kubelet                 "kubelet"                   Never       Tree;
     Roster                  "nodes.json"                Always      File;
     Nodes                   "nodes"                     Never       Beside(Self::Roster);

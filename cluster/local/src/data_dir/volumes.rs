@@ -23,6 +23,36 @@ const POD_LINKS: &str = "volume-links";
 /// The same folder of earlier releases.
 const FORMER_POD_LINKS: &str = "volumes/kubernetes.io~local-volume";
 
+/// An empty file among the volumes of a host that has left a cluster which goes on. It stays for as long as they do, so
+/// that the reset after a failed join spares them too.
+const KEPT: &str = ".coracle-kept";
+
+/// Makes the volumes of the data directory `path` outlast its removals.
+pub fn keep(path: &Path) -> anyhow::Result<()> {
+    if !has_own_volumes(path) {
+        return Ok(());
+    }
+    let marker = Entry::Volumes.at(path).join(KEPT);
+    // Without content, since the disk may be full.
+    fs::File::create(&marker).with_context(cannot("create", &marker))?;
+    Ok(base::file::sync_directory(files::parent(&marker))?)
+}
+
+/// True if [`keep`] has marked the directory, and volumes are left in it.
+pub fn are_kept(path: &Path) -> bool {
+    Entry::Volumes.at(path).join(KEPT).exists() && has_own_volumes(path) && !origin::is_copy(path)
+}
+
+/// The bin counts too. The volumes behind the link of `--volumes-dir` do not, since no removal follows that.
+fn has_own_volumes(path: &Path) -> bool {
+    let directory = Entry::Volumes.at(path);
+    let mut entries = children(&directory).chain(children(&directory.join(".bin")));
+    let is_volume = |entry: PathBuf| {
+        entry.file_name().is_some_and(|name| name.to_string_lossy().contains(PREFIX))
+    };
+    !directory.is_symlink() && entries.any(is_volume)
+}
+
 /// Runs under the directory's lock, while the place of its last start is still on record.
 pub(super) fn settle(path: &Path) -> anyhow::Result<()> {
     let mut settled = Origin::default();

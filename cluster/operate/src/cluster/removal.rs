@@ -14,8 +14,9 @@ use local::{data_dir, files, output, process};
 use run::clean::eraser::{self, Eraser};
 use run_process::host::sudo_user::KubeconfigCopy;
 use run_process::stop::Grace;
+use serde::Deserialize;
 use serde_json::Value;
-use settings::Record;
+use settings::{Record, key};
 
 use super::named::Cluster;
 use super::saved::Merge;
@@ -106,6 +107,18 @@ impl Cluster {
         process::find(path)?.map_or(Ok(()), |pid| self.refuse_service(pid))
     }
 
+    /// True if the cluster outlasts this directory, and with it the objects of this host's volumes. In doubt it does.
+    pub fn goes_on_elsewhere(&self) -> bool {
+        let path = &self.local.data_dir;
+        let has_external_store = || {
+            let record = Record::of_directory(path).ok().flatten();
+            record.is_some_and(|record| record.values.has(key!("etcd-servers")))
+        };
+        let is_shared_server =
+            || data_dir::is_server(path) && (is_removed(path) || has_external_store());
+        !data_dir::is_copy(path) && (is_member(path).unwrap_or(true) || is_shared_server())
+    }
+
     /// Refuses a cluster with a file system that is mounted inside its directories.
     pub fn require_no_disk(&self) -> anyhow::Result<()> {
         eraser::require_no_disk(self.directory(), &self.local.data_dir)
@@ -146,6 +159,9 @@ impl Cluster {
         if !self.local.exists() {
             return Ok(Vec::new());
         }
+        if self.goes_on_elsewhere() {
+            data_dir::volumes::keep(&self.local.data_dir)?;
+        }
         let mut eraser = process::coracle(&process::own_binary(), &[ERASER]);
         let left = process::output(eraser.arg(&self.local.data_dir).args(inputs))?;
         Ok(left.lines().map(PathBuf::from).collect())
@@ -183,6 +199,16 @@ impl Cluster {
 }
 
 fn report(mut left: Vec<PathBuf>) {
+    let is_kept = |path: &mut PathBuf| {
+        path.ends_with(data_dir::VOLUMES) && data_dir::volumes::are_kept(files::parent(path))
+    };
+    for volumes in left.extract_if(.., is_kept) {
+        eprintln!(
+            "note: {} stays, because a cluster that goes on has volumes there. Its pods get them back if this host joins \
+             under the same name. Remove that directory to erase them",
+            volumes.display()
+        );
+    }
     if !left.is_empty() {
         left.order();
         eprintln!("note: these stay, because the cluster did not create them:");
@@ -200,6 +226,16 @@ fn is_member(path: &Path) -> anyhow::Result<bool> {
         files::read_json(&file).context("cannot tell whether other servers count on it")?;
     let has_others = !elements(&state["others"]).is_empty() || state["hasJoined"] == true;
     Ok(has_others && state["isRemoved"] != true)
+}
+
+/// True for the directory of a server that has left the others.
+fn is_removed(path: &Path) -> bool {
+    #[derive(Default, Deserialize)]
+    #[serde(default, rename_all = "camelCase")]
+    struct State {
+        is_removed: bool,
+    }
+    files::read_json(&path.join(data_dir::SERVER)).is_ok_and(|state: State| state.is_removed)
 }
 
 #[cfg(test)]

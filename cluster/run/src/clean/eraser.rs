@@ -66,11 +66,17 @@ fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
         kept.push(Entry::Volumes.at(directory).join(users::FILE));
         kept.extend(lent.into_iter().map(|lent| lent.path));
     }
-    let mut eraser = Eraser { kept, left: release_deeds(&Entry::Volumes.at(directory))? };
+    let mut eraser = Eraser { kept, left: Vec::new() };
+    let mut layout: fn(&str) -> Option<Entry> = Entry::named;
+    if data_dir::volumes::are_kept(directory) {
+        layout = |name| Entry::named(name).filter(|entry| *entry != Entry::Volumes);
+    } else {
+        eraser.left = release_deeds(&Entry::Volumes.at(directory))?;
+    }
     let shared = settings::node::shared_images::linked(directory).map(Store::shared_at);
     let forgotten =
         shared.map(|store| store.forget(&data_dir::images_path(directory)).map(|()| store));
-    eraser.empty(directory, Entry::named)?;
+    eraser.empty(directory, layout)?;
     if let Some(Err(error)) = forgotten.map(|store| store?.tidy()) {
         eprintln!("note: unused images stay until `coracle image store --prune`: {error}");
     }
