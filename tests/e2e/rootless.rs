@@ -79,7 +79,7 @@ fn create(cluster: &Cluster, name: &str, host_port: Option<u16>) {
     cluster.kubectl(&["wait", "--for=condition=Ready", &pod, "--timeout=80s"]).ok();
 }
 
-/// The output of curl in a pod's network. Any will do: the pods of the user are on one bridge.
+/// The output of curl in a pod's network. Any will do: the pods of the user are on one node.
 fn curl_in_a_pod(cluster: &Cluster, url: &str) -> String {
     let shim = shims(&cluster.data_dir)[0];
     let children = fs::read_to_string(format!("/proc/{shim}/task/{shim}/children"));
