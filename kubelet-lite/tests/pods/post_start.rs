@@ -70,7 +70,7 @@ const SIDECAR: &str = "/status/initContainerStatuses/0";
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_container_waits_for_its_hook_at_each_start() {
     let cluster = cluster().await;
-    let _kubelet = cluster.kubelet().await;
+    let kubelet = cluster.kubelet().await;
     let hook = Server::new().await;
     cluster.pod("p", json!({}), json!({"containers": [hook.container()]})).await;
     let mut request = hook.request().await;
@@ -80,6 +80,7 @@ async fn a_container_waits_for_its_hook_at_each_start() {
 
     let running = cluster.runtime.list_containers(None).await.expect("a list");
     cluster.runtime.stop_container(&running[0].id, 0).await.expect("stopped");
+    kubelet.node.pods.find("default", "p").expect("known").wake(); // This runtime sends no events.
     let mut request = hook.request().await;
     assert_eq!(until_in_hook(&cluster, MAIN, 1).await["status"]["phase"], "Running");
     answer(&mut request).await;
