@@ -311,7 +311,7 @@ fn a_restore_of_0_2_its_copy_and_their_repository_keep_their_states() {
         "coracle down --all --now; coracle restore --undo --cluster coracle; coracle start coracle",
     );
     assert_eq!(state("/var/lib/coracle"), "later");
-    machine.ok("coracle restore --repository /mnt/backups --cluster third; coracle start third");
+    machine.ok("coracle restore 20270104-133418-762 --repository /mnt/backups --cluster third; coracle start third");
     assert_eq!(state("/var/lib/coracle-clusters/third/data"), "saved");
 }
 
@@ -351,10 +351,32 @@ fn a_cluster_of_0_3_has_its_disk_bins_history_images_and_former_context() {
     assert_history(fixture, kubeconfig, &coracle);
     coracle("undo --yes deployment/web -n sick --to healthy");
     coracle("node start node-3");
+    fixture.kubectl(kubeconfig, "taint node node-3 away-", "").ok();
     assert_bins(&machine, kubeconfig);
     assert_layers(&machine);
     coracle("rm --force demo");
     assert_eq!(machine.ok("kubectl config current-context"), "former");
+}
+
+#[test]
+fn clusters_that_0_3_simulated_unasked_stay_simulated() {
+    let machine = Machine::unpack("simulated-d8c37d5");
+    let assert_simulated = |start: &str| {
+        let output = machine.ok(start);
+        assert!(output.contains("pods are only simulated"), "{start}: {output}");
+    };
+    assert_eq!(machine.ok("coracle ls | grep -c ' hollow '"), "2");
+    // A service has only the flags of its unit, also at its second start.
+    for _ in 0..2 {
+        assert_simulated(
+            "rm -f log; NOTIFY_SOCKET=/run/none coracle up --data-dir /var/lib/coracle-clusters/several/data --nodes 33 >log &
+            until grep -qs '^Ctrl-C' log; do kill -0 $!; sleep 0.1; done; kill $!; wait $!; cat log",
+        );
+    }
+    assert_simulated("coracle up -d --cluster fallback --max-pods 7");
+    assert_simulated(
+        "coracle rm --force fallback; coracle restore /mnt/fallback.tar.gz --cluster again; coracle start again",
+    );
 }
 
 /// Brings back two deleted namespaces, and the volume that a partial restore has replaced.
@@ -366,11 +388,11 @@ fn assert_bins(machine: &Machine, kubeconfig: &Path) {
     machine.fixture.assert_fields(kubeconfig, "binned");
 }
 
-/// The images of 0.3.0 are saved with the layers that they came with, although the store keeps no plain archives.
+/// The images of 0.3.0 are exported with the layers that they came with, although the store keeps no plain archives.
 fn assert_layers(machine: &Machine) {
     machine.ok(
         r#"for name in plain zipped; do
-            mkdir $name; coracle image save localhost/$name:1 -o $name.tar; tar -xf $name.tar -C $name
+            mkdir $name; coracle image export localhost/$name:1 $name.tar; tar -xf $name.tar -C $name
             layers=layers_$name
             for digest in ${!layers}; do echo "${digest#*:}  $name/blobs/${digest/://}" | sha256sum -c; done
         done"#,
