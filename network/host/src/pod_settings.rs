@@ -56,7 +56,15 @@ impl PodSettings {
         if settings == former {
             Ok(())
         } else {
-            crate::ipam::write(&directory.join(FILE), &settings)
+            crate::ipam::write(&directory.join(FILE), &File { routed: true, settings })
         }
     }
+}
+
+#[derive(Serialize)]
+struct File {
+    /// The format requires it. After a rollback, a file without it would count as empty and lose the node's blocks.
+    routed: bool,
+    #[serde(flatten)]
+    settings: PodSettings,
 }
