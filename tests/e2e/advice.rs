@@ -109,7 +109,7 @@ fn a_refused_flag_restarts_nothing() {
     let before = shell.ok(process);
     for (flags, reason) in [
         ("--isolated --nodes 3", "has run without --isolated"),
-        ("--nodes 3", "add --runtime containers"),
+        ("--nodes 33", "at most 32"),
         ("--node-name other", "leave out --node-name"),
         ("--kubernetes-version 1.35", "cannot go back"),
         ("--cluster-cidr 10.9.0.0/16", "leave out --cluster-cidr"),

@@ -108,6 +108,12 @@ fn socket_at(address: &str, port: u16) -> SocketAddr {
 fn serves_only_the_machine_and_the_pods(up: Up) -> (Cluster, Namespace) {
     let neighbour = neighbour();
     let (cluster, pod) = start(up.on_default_address());
+    let widened = "kind: KubeProxyConfiguration\napiVersion: kubeproxy.config.k8s.io/v1alpha1\n\
+                   healthzBindAddress: 0.0.0.0:10300\n";
+    let patch = json!({"data": {"config.conf": widened}}).to_string();
+    let edit = ["-nkube-system", "patch", "configmap", "kube-proxy", "--patch", &patch];
+    eventually("the proxy's ConfigMap", || cluster.kubectl(&edit).succeeded());
+    eventually("the moved port", || TcpStream::connect("127.0.0.1:10300").is_ok());
     let external = json!({"spec": {"externalIPs": [OTHER_ADDRESS]}});
     kubectl(&cluster, &format!("patch service web --patch={external}")).ok();
     serves_web("127.0.0.1");
@@ -150,6 +156,9 @@ fn serves_only_the_machine_and_the_pods(up: Up) -> (Cluster, Namespace) {
 #[test]
 fn a_second_host_reaches_nothing_of_roots_cluster_until_it_is_opened() {
     let (mut cluster, neighbour) = serves_only_the_machine_and_the_pods(Up::containers());
+    let node = cluster.field(&["pod", "web"], "{.spec.nodeName}");
+    let through_api = format!("get --raw /api/v1/nodes/{node}:{HOST_PORT}/proxy/");
+    assert!(kubectl(&cluster, &through_api).ok().contains("hello from web"));
     // The pods outlive the process, and so must their guard.
     cluster.kill();
     assert_eq!(reached(&neighbour), BTreeSet::new());
@@ -182,13 +191,14 @@ fn a_second_host_reaches_nothing_of_a_users_cluster() {
 }
 
 fn serves_at_one_address(up: Up) {
+    const VPN_ADDRESS: &str = "203.0.113.1";
     let neighbour = neighbour();
-    let (_cluster, _) =
-        start(up.on_default_address().arg(format!("--bind-address={HOST_ADDRESS}")));
-    neighbour.enter(|| serves_web(HOST_ADDRESS));
-    let mut found = reached(&neighbour);
-    found.retain(|socket| socket.ip().to_string() == OTHER_ADDRESS);
-    assert_eq!(found, BTreeSet::new());
+    ip(&format!("link add vpn up type bridge\naddress add {VPN_ADDRESS}/24 dev vpn"));
+    let (_cluster, _) = start(up.on_default_address().arg(format!("--bind-address={VPN_ADDRESS}")));
+    neighbour.enter(|| serves_web(VPN_ADDRESS));
+    let addresses: BTreeSet<String> =
+        reached(&neighbour).iter().map(|socket| socket.ip().to_string()).collect();
+    assert_eq!(addresses, BTreeSet::from([VPN_ADDRESS.to_owned()]));
 }
 
 #[test]

@@ -94,7 +94,8 @@ fn is_local(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|address| UdpSocket::bind((address, 0)).is_ok())
 }
 
-fn kubelet_address(node: &Value) -> Option<(String, u16)> {
+/// The address of a Node, and the port of its kubelet.
+pub fn kubelet_address(node: &Value) -> Option<(String, u16)> {
     let host = ["InternalIP", "ExternalIP", "Hostname"].iter().find_map(|wanted| {
         items(node, "status.addresses")
             .iter()

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use apiserver_core::kubelet::kubelet_address;
 use apiserver_core::request::ResourcePath;
 use apiserver_core::response::Reply;
 use apiserver_core::state::State;
@@ -141,9 +142,13 @@ fn of_pod(pod: &Value, target: &Target<'_>) -> Result<Destination, Status> {
 }
 
 async fn of_node(state: &State, target: &Target<'_>) -> Result<Destination, Status> {
-    let kubelet = state.kubelets.of(&state.registry.read_core("nodes", "", target.name).await?)?;
+    let node = state.registry.read_core("nodes", "", target.name).await?;
+    let kubelet = state.kubelets.of(&node)?;
     match target.port_number()?.filter(|port| *port != i64::from(kubelet.port)) {
-        Some(port) => target.at(&kubelet.host, port),
+        // The kubelet of a closed cluster is dialled on loopback, whose other ports stay out of reach.
+        Some(port) => {
+            target.at(&kubelet_address(&node).map_or(kubelet.host, |(host, _)| host), port)
+        }
         None => Ok(kubelet),
     }
 }

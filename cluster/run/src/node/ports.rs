@@ -75,6 +75,14 @@ impl Exposure {
         Self { address, host: self.host.clone(), admitted, opens_to_pods: false }
     }
 
+    /// As [`Self::open_at`], for an address from an object, which must not widen the cluster's one address.
+    pub fn open_within_limit(&self, address: IpAddr) -> Self {
+        match network::reach::address().filter(|_| !address.is_loopback()) {
+            Some(only) => Self { opens_to_pods: only.is_loopback(), ..self.open_at(only) },
+            None => self.open_at(address),
+        }
+    }
+
     pub fn admits(&self, client: IpAddr) -> bool {
         let client = client.to_canonical();
         client.is_loopback()

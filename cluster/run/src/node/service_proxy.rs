@@ -53,7 +53,7 @@ impl ProxyPorts {
 
     async fn bind(&self, chosen: Option<SocketAddr>, default: u16) -> (Exposure, Option<Bound>) {
         let exposure = match chosen {
-            Some(address) => self.exposure.open_at(address.ip()),
+            Some(address) => self.exposure.open_within_limit(address.ip()),
             None => self.exposure.clone(),
         };
         let bound = exposure.bind(chosen.map_or(default, |address| address.port())).await;

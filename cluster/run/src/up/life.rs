@@ -187,7 +187,7 @@ impl Life<'_> {
                 .await?;
 
         if let Some(only) = options.only_address() {
-            network::reach::limit(only, options.service_ranges.get().iter().collect());
+            network::reach::limit_to(only, options.service_ranges.get().iter().collect());
         }
         let options = &signals.or_stop(role.node_options(&cluster)).await?;
         signals.or_stop(preload.load_archives().map(anyhow::Ok)).await?;

@@ -41,7 +41,7 @@ use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind}
 use crate::traces::{PodNetwork, kubelet_links};
 
 const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
-                         containers` runs real ones, on several nodes too";
+                         containers` runs real ones";
 
 /// The running nodes.
 pub struct Nodes {

@@ -7,7 +7,7 @@ use local::choice::Places;
 use local::service::unit::Service;
 
 use super::Settings;
-use super::node_flags::published_port;
+use super::node_flags::{PublishedPort, published_port};
 use crate::{Record, Role, key};
 
 /// The start of the note that [`Record::exposure`] returns.
@@ -70,6 +70,15 @@ impl Record {
         }
     }
 
+    /// True for a node port under its own number, which its Service opens at the cluster's address.
+    fn is_of_service(&self, port: &PublishedPort) -> bool {
+        let is_node_port =
+            |all: Settings| all.api.service_node_port_range.contains(&port.node_port);
+        port.host_port == port.node_port
+            && !self.values.has(key!("isolated"))
+            && self.settings().is_ok_and(is_node_port)
+    }
+
     fn reached(&self) -> String {
         let values = &self.values;
         let is_open = !self.bind_address().is_loopback();
@@ -89,7 +98,8 @@ impl Record {
         }
         let published = values.clone().take(key!("publish")).unwrap_or_default();
         for port in published.iter().flat_map(|text| published_port(text)) {
-            if port.address.map_or(is_open, |own| !own.is_loopback()) {
+            let address = port.address.filter(|_| !self.is_of_service(&port));
+            if address.map_or(is_open, |own| !own.is_loopback()) {
                 open.push(format!("port {}", port.host_port));
             }
         }
@@ -148,6 +158,7 @@ mod tests {
         for (line, expected) in [
             ("up --ingress --publish=1:2", "nothing of the cluster"),
             ("up --publish=1:2 --publish=0.0.0.0:3:4", "port 3"),
+            ("up --publish=0.0.0.0:30080:30080", "nothing of the cluster"),
             ("up --scheduler-bind-address=::", "the port of --scheduler-bind-address"),
             ("up --bind-address=::", "the control plane and the ports of applications"),
             (

@@ -68,7 +68,8 @@ pub(super) fn capabilities(
     let mut runtime = Map::new();
     runtime.insert("io.kubernetes.cri.pod-annotations".to_owned(), json!(config.annotations));
     if !ports.is_empty() {
-        runtime.insert("portMappings".to_owned(), ports.iter().map(mapping).collect());
+        let ports = ports.iter().flat_map(network::reach::host_ports);
+        runtime.insert("portMappings".to_owned(), ports.map(|port| mapping(&port)).collect());
     }
     let limits = bandwidth(&config.annotations).map_err(failed(SET_UP))?;
     if !limits.is_empty() {

@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -40,7 +40,8 @@ impl PortProxy {
     ) -> Result<(), String> {
         let mut forwards = vec![];
         for port in &ports.ports {
-            for address in addresses(port.host_ip, reach::addresses()) {
+            for narrowed in reach::host_ports(port) {
+                let address = narrowed.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED);
                 let listener = listen(port, address).await;
                 let listener = listener.map_err(|reason| format!("hostPort {port}: {reason}"))?;
                 let room =
@@ -72,25 +73,6 @@ impl PortProxy {
 impl Drop for Forward {
     fn drop(&mut self) {
         self.accepting.abort();
-    }
-}
-
-/// The addresses for a pod's `hostIP`. The node is `offered` at some of the host's, and no pod widens that.
-fn addresses(host_ip: Option<Ipv4Addr>, offered: Option<Vec<IpAddr>>) -> Vec<Ipv4Addr> {
-    match (host_ip, offered) {
-        (host_ip, None) => vec![host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED)],
-        (Some(own), Some(offered))
-            if own.is_loopback() || node_netns::has(own) || offered.contains(&own.into()) =>
-        {
-            vec![own]
-        }
-        (_, Some(offered)) => {
-            let ipv4 = |address| match address {
-                IpAddr::V4(address) => Some(address),
-                IpAddr::V6(_) => None,
-            };
-            offered.into_iter().filter_map(ipv4).collect()
-        }
     }
 }
 
@@ -155,21 +137,6 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
-
-    #[test]
-    fn no_pod_widens_the_addresses_of_its_node() {
-        for (host_ip, offered, expected) in [
-            ("", "", "[0.0.0.0]"),
-            ("192.0.2.1", "", "[192.0.2.1]"),
-            ("", "127.0.0.1 ::1", "[127.0.0.1]"),
-            ("192.0.2.1", "127.0.0.1 ::1", "[127.0.0.1]"),
-            ("127.0.0.2", "127.0.0.1 ::1", "[127.0.0.2]"),
-            ("192.0.2.1", "192.0.2.1 127.0.0.1", "[192.0.2.1]"),
-        ] {
-            let offered = offered.split(' ').map(|address| address.parse().ok()).collect();
-            assert_eq!(format!("{:?}", addresses(host_ip.parse().ok(), offered)), expected);
-        }
-    }
 
     #[tokio::test]
     async fn bytes_reach_the_pod_until_the_port_is_closed() {

@@ -41,7 +41,11 @@ pub fn sandbox(
         hostname: config.hostname.clone(),
         log_directory: text(&config.log_directory),
         dns: Some(m::Dns { servers, searches, options }),
-        port_mappings: ports.iter().map(port_mapping).collect(),
+        port_mappings: ports
+            .iter()
+            .flat_map(network::reach::host_ports)
+            .map(|port| port_mapping(&port))
+            .collect(),
         linux: m::LinuxSandbox {
             cgroup_parent,
             security: m::SandboxSecurity {

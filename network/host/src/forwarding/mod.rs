@@ -10,4 +10,4 @@ mod rules;
 
 pub(crate) use filter::release;
 pub use filter::{is_restricted, refresh, restrict};
-pub(crate) use rules::{GUESTS, PODS};
+pub(crate) use rules::{GUESTS, PODS, TUNNELS};

@@ -19,7 +19,7 @@ use crate::nftables::{Family, Flow, Hook, Rule, Table, Term, Verdict};
 const BEFORE_DNAT: i32 = -150;
 /// The interfaces of the pods of all clusters.
 pub const PODS: [&str; 2] = ["cora-*", "cv*"];
-const TUNNELS: &str = "flannel*";
+pub const TUNNELS: &str = "flannel*";
 const LIBVIRT: &str = "virbr*";
 /// The bridges of programs that route for containers and virtual machines of their own.
 pub const GUESTS: [&str; 8] =

@@ -1,7 +1,8 @@
-//! The tables that keep other machines from the pods, the bridge and the cluster IPs of a closed cluster.
+//! The tables that keep other machines from the pods, the bridge and the cluster IPs of a cluster with one address.
 //!
 //! A neighbour needs only a route to send to these addresses, and a Service's external address needs not even that.
-//! The destination is judged before and after translation, so no rule names a port.
+//! A closed cluster judges the destination before and after translation, so no rule names a port. Any other translates
+//! only what it offers, and admits the hosts on its address's link, since nodes that join send their pods' packets there.
 
 use std::io;
 use std::net::IpAddr;
@@ -10,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use ipnet::IpNet;
 
 use super::Pods;
-use crate::forwarding::{GUESTS, PODS};
+use crate::forwarding::{GUESTS, PODS, TUNNELS};
 use crate::keeper::Keeper;
 use crate::link::{LOOPBACK, Netlink};
 use crate::nftables::ChainType::Filter;
@@ -20,7 +21,8 @@ use crate::nftables::{self, Family, Flow, Hook, Rule, Table, Term, Verdict};
 use crate::{Error, Names, interfaces, mtu, node_netns};
 
 /// After connection tracking, and on either side of the translations of Services and host ports.
-const PRIORITIES: [(&str, i32); 2] = [("before_translation", -150), ("after_translation", -50)];
+const BEFORE_DNAT: i32 = -150;
+const AFTER_DNAT: i32 = -50;
 const FAMILIES: [Family; 2] = [Family::Ip, Family::Ip6];
 /// The kinds of link through which the pods of CNI plug-ins reach their node.
 const CNI_KINDS: [&str; 4] = ["veth", "bridge", "netkit", "openvswitch"];
@@ -34,6 +36,8 @@ static KEPT: Mutex<Option<(Names, Keeper)>> = Mutex::new(None);
 
 struct Guard {
     pods: Pods,
+    /// The one address of the cluster.
+    address: IpAddr,
     /// Those of the pods and of the Services.
     ranges: Vec<IpNet>,
     /// The state of the host for which `tables` were written.
@@ -48,13 +52,19 @@ struct Host {
     addresses: Vec<IpAddr>,
     /// The links of its default routes, which may be of the same kinds as those of a CNI plug-in.
     uplinks: Vec<String>,
+    /// The link of the cluster's address, unless that is loopback.
+    offered_link: Option<String>,
 }
 
 /// Does nothing on a kernel without nf_tables, which [`is_guarded`] then tells.
-pub(super) fn install(pods: Pods, service_ranges: Vec<IpNet>) -> Result<(), Error> {
+pub(super) fn install(
+    pods: Pods,
+    address: IpAddr,
+    service_ranges: Vec<IpNet>,
+) -> Result<(), Error> {
     let names = pods.names.clone();
     let ranges = [pods.ranges.clone(), service_ranges].concat();
-    let mut guard = Guard { pods, ranges, host: None, tables: Vec::new() };
+    let mut guard = Guard { pods, address, ranges, host: None, tables: Vec::new() };
     if let Err(error) = guard.repair() {
         let lacks_nftables = nftables::is_supported().is_ok_and(|is_supported| !is_supported);
         return if lacks_nftables { Ok(()) } else { Err(error) };
@@ -113,20 +123,24 @@ impl Guard {
 
     fn read_host(&self) -> Result<Host, Error> {
         let mut addresses = interfaces::all().map_err(Error::io("list", "the host's addresses"))?;
+        let offered = addresses.iter().find(|own| own.range.addr() == self.address);
+        let offered = offered.map(|own| own.interface).filter(|_| !self.address.is_loopback());
         addresses.retain(|own| {
             let address = own.range.addr();
             !self.pods.gateways.contains(&address)
                 && self.ranges.iter().any(|range| range.contains(&address))
         });
-        // Seldom needed, and the list has a link for each pod.
-        if !addresses.is_empty() {
-            let mut links = Netlink::open()?.links()?;
-            links.retain(|link| link.name.starts_with(PROXY_LINKS));
-            addresses.retain(|own| links.iter().all(|link| link.index != own.interface));
-        }
+        // The list has a link for each pod, and most closed clusters do without it.
+        let needs_names = offered.is_some() || !addresses.is_empty();
+        let links = if needs_names { Netlink::open()?.links()? } else { Vec::new() };
+        let name =
+            |index: u32| links.iter().find(|link| link.index == index).map(|link| &link.name);
+        addresses
+            .retain(|own| !name(own.interface).is_some_and(|link| link.starts_with(PROXY_LINKS)));
         Ok(Host {
             addresses: addresses.iter().map(|own| own.range.addr()).collect(),
             uplinks: if self.pods.uses_cni { mtu::uplinks() } else { Vec::new() },
+            offered_link: offered.and_then(name).cloned(),
         })
     }
 
@@ -151,18 +165,23 @@ impl Guard {
         if self.pods.uses_cni {
             sources.extend(CNI_KINDS.map(Term::FromKind).map(accept));
         }
+        if !self.address.is_loopback() {
+            let links = host.offered_link.as_deref().into_iter().chain([TUNNELS]);
+            sources.extend(links.map(from).map(accept));
+        }
         sources.push(vec![judge()]);
         table.add_chain(SOURCES, &sources);
 
-        for (name, priority) in PRIORITIES {
-            let rule = vec![Term::Then(Verdict::Goto(SOURCES.to_owned()))];
-            table.add_base_chain(name, (Filter, Hook::Prerouting, priority), &[rule]);
+        let rules = [vec![Term::Then(Verdict::Goto(SOURCES.to_owned()))]];
+        table.add_base_chain("before_dnat", (Filter, Hook::Prerouting, BEFORE_DNAT), &rules);
+        if self.address.is_loopback() {
+            table.add_base_chain("after_dnat", (Filter, Hook::Prerouting, AFTER_DNAT), &rules);
         }
     }
 }
 
 fn table_name(names: &Names) -> String {
-    format!("{}-closed", names.nft_table())
+    format!("{}-reach", names.nft_table())
 }
 
 fn kept() -> MutexGuard<'static, Option<(Names, Keeper)>> {
