@@ -24,6 +24,8 @@ SHELL_PORT, API_PORT = 22, 6443
 STEP_TIMEOUT = 1200
 # The guest's clock then counts instructions, so that a busy host causes no timeouts in it. It falls behind the host's.
 COUNTED_TIME = ("-icount", "shift=1")
+# Without AVX, whose emulation is slow. With RDRAND, the first program does not wait for entropy.
+PROCESSOR = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+rdrand"
 # What systemd delegates to a user.
 DELEGATED = "+cpu +memory +pids"
 
@@ -88,7 +90,8 @@ def booted(host: Host, name: str, *, counts_time: bool) -> Iterator[Guest]:
     forwards = ",".join(f"hostfwd=tcp:127.0.0.1:{port}-:{port}" for port in (SHELL_PORT, API_PORT))
     shared = "security_model=none,readonly=on,multidevs=remap"
     qemu = host.launch(
-        "qemu-system-x86_64 -accel tcg -cpu qemu64,+sse4.2,+popcnt,+ssse3 -m 4G -nodefaults -no-reboot -display none -serial stdio",
+        "qemu-system-x86_64 -accel tcg -m 4G -nodefaults -no-reboot -display none -serial stdio",
+        *("-cpu", PROCESSOR),
         *(COUNTED_TIME if counts_time else ()),
         *("-kernel", kernel, "-initrd", folder / "initramfs"),
         *("-append", "console=ttyS0 quiet no_timer_check mitigations=off init_on_alloc=0 cryptomgr.notests panic=-1"),
@@ -96,7 +99,6 @@ def booted(host: Host, name: str, *, counts_time: bool) -> Iterator[Guest]:
         *("-virtfs", f"local,path=/,mount_tag=host,{shared}"),
         *("-virtfs", f"local,path={SYSTEM},mount_tag=system,{shared}"),
         *("-netdev", f"user,id=net,restrict=on,{forwards}", "-device", "virtio-net-pci,netdev=net,romfile="),
-        *("-device", "virtio-rng-pci"),
         name=name,
     )
     try:

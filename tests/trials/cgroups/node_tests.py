@@ -13,12 +13,11 @@ from lab import Failure, run
 NOBODY = 65534
 WITHOUT_ROOT = "rootless|without_root"
 # Regular expressions for the names of tests, by nextest's name of their program.
-ALL = {
+PATTERNS = {
     "container-runtime::runtime": "^containers::",
     "kubelet-lite::pods": "^real::",
     "tests::e2e": f"^(pods|probes|node_features|node_monitoring|hardening|isolated_nodes|clean|survival)::|{WITHOUT_ROOT}",
 }
-QUICK = {"container-runtime::runtime": "^containers::(bounds::|devices::assigned)"}
 
 
 @dataclass(frozen=True)
@@ -35,11 +34,11 @@ class Test:
         guest.run(f"{enter}\n{self.program} --include-ignored --exact {self.name}")
 
 
-def select(listing: Path, patterns: dict[str, str]) -> list[Test]:
+def select(listing: Path) -> list[Test]:
     """`listing` is nextest's list of the programs that it has built."""
     built = json.loads(listing.read_text())["rust-binaries"] if listing.exists() else {}
     tests = []
-    for name, pattern in patterns.items():
+    for name, pattern in PATTERNS.items():
         if name not in built:
             raise Failure(f"{listing} lacks the program {name}: run `tests/run --all` first")
         program = Path(built[name]["binary-path"])
