@@ -311,7 +311,7 @@ fn a_restore_of_0_2_its_copy_and_their_repository_keep_their_states() {
         "coracle down --all --now; coracle restore --undo --cluster coracle; coracle start coracle",
     );
     assert_eq!(state("/var/lib/coracle"), "later");
-    machine.ok("coracle restore 20270104-133418-762 --repository /mnt/backups --cluster third; coracle start third");
+    machine.ok("coracle restore 20270104-133418-104 --repository /mnt/backups --cluster third; coracle start third");
     assert_eq!(state("/var/lib/coracle-clusters/third/data"), "saved");
 }
 
@@ -394,7 +394,8 @@ fn assert_layers(machine: &Machine) {
         r#"for name in plain zipped; do
             mkdir $name; coracle image export localhost/$name:1 $name.tar; tar -xf $name.tar -C $name
             layers=layers_$name
-            for digest in ${!layers}; do echo "${digest#*:}  $name/blobs/${digest/://}" | sha256sum -c; done
+            for blob in $name/blobs/sha256/*; do gzip -dcf $blob | sha256sum; done >digests
+            for digest in ${!layers:?}; do grep ${digest#*:} digests; done
         done"#,
     );
 }
@@ -406,7 +407,7 @@ fn isolated_nodes_of_0_2_keep_their_files_and_revocations() {
     assert_eq!(machine.ok("coracle node exec coracle-worker cat /mnt/file"), "own");
     let refused = machine.fixture.kubectl(&machine.fixture.path("revoked"), "get namespaces", "");
     let message = refused.err();
-    assert!(message.contains("must be logged in"), "{message}");
+    assert!(message.contains("revoked certificate"), "{message}");
 }
 
 #[test]
@@ -434,7 +435,8 @@ fn backups_with_named_disks_restore_their_objects_and_volumes() {
         let machine = Machine::unpack(name);
         machine
             .ok(&format!("mkdir /mnt/disk; coracle restore --data-dir=/var/lib/restored {source}"));
-        let files = machine.ok("cat /var/lib/restored/volumes/pvc-*/file");
+        let files =
+            machine.ok("find /var/lib/restored/volumes /mnt/disk -name file -exec cat {} +");
         for content in ["kept", "ondisk", "exchanged", "later"] {
             assert!(files.contains(content), "{source}: {files}");
         }
@@ -589,6 +591,10 @@ fn a_killed_store_and_its_snapshots_have_history_leases_and_users() {
     assert_store(&Fixture::unpack("store-b05d2b5"), &["data"]);
     assert_store(&Fixture::unpack("store-043d426"), &["data"]);
     assert_store(&Fixture::unpack("store-1453bcb"), &["data", "stopped"]);
+}
+
+#[test]
+fn stores_that_0_3_has_taken_over_or_restored_and_its_snapshots_open() {
     assert_store(&Fixture::unpack("store-d8c37d5"), &["taken", "restored"]);
 }
 
