@@ -124,10 +124,8 @@ fn a_refused_flag_restarts_nothing() {
         shell.refuses(&format!("coracle cluster set coracle -- {flags}"), reason);
         assert_eq!(shell.ok(process), before, "{flags}");
     }
-    // The way out that the second refusal names, and a port that the cluster has itself.
-    shell.ok(
-        "coracle up -d --nodes 3 --runtime containers --secure-port 6443; kubectl get node node-3",
-    );
+    // More nodes, and a port that the cluster has itself.
+    shell.ok("coracle up -d --nodes 3 --secure-port 6443; kubectl get node node-3");
 }
 
 #[test]
