@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrStorage, connect, socket};
 use serde_json::json;
-use tests::{Cluster, HOST_ADDRESS, Namespace, TIMEOUT, Up, eventually, ip};
+use tests::{Cluster, HOST_ADDRESS, Namespace, Shell, TIMEOUT, Up, eventually, ip};
 
 use crate::firewalls::shell;
 use crate::pod_network::{call, kubectl, shows};
@@ -210,4 +210,15 @@ fn a_named_address_governs_the_ports_of_applications_too() {
 fn a_named_address_governs_the_ports_of_applications_without_root() {
     let installed = Installed::new();
     serves_at_one_address(Up::containers().as_nobody(installed.binary()));
+}
+
+#[test]
+fn the_command_that_a_start_names_opens_the_cluster() {
+    let shell = Shell::new();
+    let is_open = || TcpStream::connect((HOST_ADDRESS, 6443)).is_ok();
+    let output = shell.ok("coracle up -d --runtime none");
+    let note = output.lines().find(|line| line.contains("other machines reach nothing"));
+    assert!(!is_open());
+    shell.ok(note.and_then(|note| note.split('`').nth(1)).expect(&output));
+    assert!(is_open());
 }

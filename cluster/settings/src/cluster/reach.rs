@@ -64,7 +64,7 @@ impl Record {
         }
         match Places::of_user().and_then(|places| places.at(data_dir)) {
             Ok(cluster) if !self.is_temporary() => {
-                format!("`{} {OPEN}` opens it", cluster.set_command())
+                format!("`{} -- {OPEN}` opens it", cluster.set_command())
             }
             Ok(_) | Err(_) => format!("{OPEN} opens it"),
         }
