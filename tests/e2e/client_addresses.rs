@@ -85,7 +85,10 @@ fn address_lists_of_isolated_nodes_judge_the_real_client() {
 #[test]
 fn pods_see_the_real_client_without_root() {
     let installed = Installed::new();
-    let up = Up::containers().as_nobody(installed.binary()).arg("--publish=0.0.0.0:8081:8000");
+    let up = Up::containers()
+        .on_all_addresses()
+        .as_nobody(installed.binary())
+        .arg("--publish=0.0.0.0:8081:8000");
     tests::require_user_namespaces();
     let visitor = Namespace::host(77);
     let cluster = up.start();

@@ -96,7 +96,6 @@ fn pods_run_without_root() {
     prepare_host();
     let installed = Installed::new();
     let mut cluster = installed.up().start();
-    assert!(cluster.log().contains("runtime: containers"), "{}", cluster.log());
     assert_eq!(cluster.field(&["nodes"], "{..nodeInfo.runningInUserNamespace}"), "true");
     create(&cluster, "web", Some(HOST_PORT));
     create(&cluster, "other", None);

@@ -101,7 +101,7 @@ fn assert_no_rules() {
 
 #[test]
 fn a_service_answers_in_every_mode_and_leaves_nothing() {
-    let mut cluster = Up::containers().start();
+    let mut cluster = Up::containers().on_all_addresses().start();
     let service = expose(&cluster);
     for nothing in [&service, "10.96.0.1:81", "10.96.0.2:80"] {
         eventually("a refusal", || connect(nothing) == Err(ErrorKind::ConnectionRefused));
@@ -236,7 +236,7 @@ fn a_crowd_of_one_namespace_leaves_room_for_anothers_clients() {
 
 #[test]
 fn two_clusters_share_a_host() {
-    let mut clusters = [Up::containers().start(), Up::containers().start()];
+    let mut clusters = [(); 2].map(|()| Up::containers().on_all_addresses().start());
     let mut pods = vec![];
     for (cluster, name) in clusters.iter().zip(["first", "second"]) {
         pods.push((pod(cluster, name), name));
