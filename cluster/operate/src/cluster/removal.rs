@@ -7,7 +7,6 @@ use anyhow::{Context, bail, ensure};
 use base::order::Order;
 use local::choice::{ClusterChoice, Intent, Reason, parse_name};
 use local::data_dir::Entry;
-use local::kubernetes::elements;
 use local::progress::Progress;
 use local::service::unit::Service;
 use local::{data_dir, files, output, process};
@@ -15,7 +14,7 @@ use run::clean::eraser::{self, Eraser};
 use run_process::host::sudo_user::KubeconfigCopy;
 use run_process::stop::Grace;
 use serde::Deserialize;
-use serde_json::Value;
+use serde::de::IgnoredAny;
 use settings::{Record, key};
 
 use super::named::Cluster;
@@ -114,8 +113,9 @@ impl Cluster {
             let record = Record::of_directory(path).ok().flatten();
             record.is_some_and(|record| record.values.has(key!("etcd-servers")))
         };
+        let is_removed = || ServerState::read(path).is_ok_and(|state| state.is_removed);
         let is_shared_server =
-            || data_dir::is_server(path) && (is_removed(path) || has_external_store());
+            || data_dir::is_server(path) && (is_removed() || has_external_store());
         !data_dir::is_copy(path) && (is_member(path).unwrap_or(true) || is_shared_server())
     }
 
@@ -218,24 +218,28 @@ fn report(mut left: Vec<PathBuf>) {
 
 /// True for the directory of an agent, or of a server that knows others.
 fn is_member(path: &Path) -> anyhow::Result<bool> {
-    let file = path.join(data_dir::SERVER);
     if !data_dir::is_server(path) {
         return Ok(data_dir::is_agent(path));
     }
-    let state: Value =
-        files::read_json(&file).context("cannot tell whether other servers count on it")?;
-    let has_others = !elements(&state["others"]).is_empty() || state["hasJoined"] == true;
-    Ok(has_others && state["isRemoved"] != true)
+    let state = ServerState::read(path).context("cannot tell whether other servers count on it")?;
+    let has_others = !state.others.unwrap_or_default().is_empty() || state.has_joined;
+    Ok(has_others && !state.is_removed)
 }
 
-/// True for the directory of a server that has left the others.
-fn is_removed(path: &Path) -> bool {
-    #[derive(Default, Deserialize)]
-    #[serde(default, rename_all = "camelCase")]
-    struct State {
-        is_removed: bool,
+/// The part of a server's file that tells of the other servers.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ServerState {
+    others: Option<Vec<IgnoredAny>>,
+    has_joined: bool,
+    /// True once it has left them.
+    is_removed: bool,
+}
+
+impl ServerState {
+    fn read(data_dir: &Path) -> anyhow::Result<Self> {
+        files::read_json(&data_dir.join(data_dir::SERVER))
     }
-    files::read_json(&path.join(data_dir::SERVER)).is_ok_and(|state: State| state.is_removed)
 }
 
 #[cfg(test)]
