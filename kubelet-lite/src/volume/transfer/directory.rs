@@ -79,11 +79,18 @@ impl Directory {
     /// Only one call for a volume may run at a time.
     pub fn restore(&self, input: &mut dyn Read) -> io::Result<()> {
         self.remove_unfinished()?;
+        let had_link = self.path.is_symlink();
         // A volume on a named disk has got its protection with its deed.
         if parent(parent(&self.staging)) == self.parent()
             && let Some(deed) = local_volumes::access::protect_entry(&self.path)?
         {
-            return Self::on_disk(&deed).restore(input);
+            let outcome = Self::on_disk(&deed).restore(input);
+            // A link that leads nowhere would refuse the next attempt.
+            if !had_link && !deed.data().try_exists()? {
+                fs::remove_file(&self.path)?;
+                tree::remove(&deed.directory())?;
+            }
+            return outcome;
         }
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.staging)?;
         let outcome = unpack(input, &self.staging)

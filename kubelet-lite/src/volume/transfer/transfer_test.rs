@@ -102,6 +102,7 @@ fn owners_are_kept_as_far_as_their_ids_exist() -> io::Result<()> {
 fn a_restore_is_whole_and_replaces_no_files() -> io::Result<()> {
     let parent = tempfile::tempdir()?;
     let (parent, target) = (parent.path(), volume(parent.path(), "pvc-b"));
+    fs::set_permissions(parent, fs::Permissions::from_mode(0o700))?;
     fs::create_dir(parent.join("pvc-a"))?;
     fs::write(parent.join("pvc-a/file"), "saved")?;
     let stream = saved(parent, "pvc-a")?;
@@ -114,6 +115,23 @@ fn a_restore_is_whole_and_replaces_no_files() -> io::Result<()> {
     fs::write(parent.join("pvc-b/file"), "newer")?;
     assert_eq!(target.restore(&mut &stream[..]).unwrap_err().kind(), ErrorKind::DirectoryNotEmpty);
     assert_eq!(fs::read_to_string(parent.join("pvc-b/file"))?, "newer");
+    Ok(())
+}
+
+#[test]
+fn a_broken_restore_beside_open_volumes_can_be_repeated() -> io::Result<()> {
+    let parent = tempfile::tempdir_in("/tmp")?;
+    let parent = parent.path();
+    fs::set_permissions(parent, fs::Permissions::from_mode(0o755))?;
+    fs::create_dir(parent.join("pvc-a"))?;
+    fs::write(parent.join("pvc-a/file"), "saved")?;
+    let stream = saved(parent, "pvc-a")?;
+    let target = volume(parent, "pvc-b");
+    assert_eq!(target.restore(&mut &stream[..1536]).unwrap_err().kind(), ErrorKind::UnexpectedEof);
+    assert_eq!(target.content()?, Content::Missing);
+    target.restore(&mut &stream[..])?;
+    assert!(parent.join("pvc-b").is_symlink());
+    assert_eq!(fs::read_to_string(parent.join("pvc-b/file"))?, "saved");
     Ok(())
 }
 
