@@ -112,7 +112,7 @@ fn roots_pods_reach_the_machine_and_a_registry_that_refuses_other_machines() {
     let (_files, neighbour) = (prepare_machine(), Namespace::host(7));
     // A new namespace inherits this. Where it is off, the cluster's filter drops the request before the registry sees it.
     fs::write("/proc/sys/net/ipv4/ip_forward", "1").expect("our own network");
-    let cluster = pods_reach_the_machine_and_its_registry(Up::containers());
+    let cluster = pods_reach_the_machine_and_its_registry(Up::containers().on_all_addresses());
     let range = cluster.field(&["nodes"], "{.items[0].spec.podCIDR}");
     let bridge = format!("{}:{}", range.replace(".0/24", ".1"), registry_port(&cluster));
     neighbour.enter(|| {
