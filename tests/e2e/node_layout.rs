@@ -48,7 +48,8 @@ fn the_hosts_own_node_has_upstreams_paths_until_it_is_removed() {
     let id = shell.ok("kubectl get pod db -o 'jsonpath={..containerID}' | cut -d/ -f3");
     shell.ok(&format!("grep -qs '/{id}$' /proc/[0-9]*/cgroup"));
     assert_eq!(shell.ok("curl -sS --noproxy '*' 127.0.0.1:10248/healthz"), "ok");
-    let code = "curl -sSk --noproxy '*' -o /dev/null -w '%{http_code}' 'https://[::1]:10250/pods'";
+    let code =
+        "curl -sSk --noproxy '*' -o /dev/null -w '%{http_code}' 'https://[fd00::1]:10250/pods'";
     assert_eq!(shell.ok(code), "401");
 
     shell.ok("coracle rm --force --data-dir /var/lib/coracle; test ! -L /var/lib/kubelet");

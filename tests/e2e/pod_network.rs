@@ -241,7 +241,8 @@ fn the_kubelet_runs_stock_plug_ins_and_ours() {
     )
     .ok();
     let lease = files.path().join("net").join(running(&cluster, "a").0);
-    shows("hello from a at 10.7.0.", || call(&format!("{HOST_ADDRESS}:80")));
+    shows("hello from a at 10.7.0.", || call("127.0.0.1:80"));
+    assert!(!call(&format!("{HOST_ADDRESS}:80")).contains("hello"), "portmap has the one address");
 
     let env = files.path().join("subnet.env");
     configure(json!({"type": "coracle", "subnetFile": env, "dataDir": files.path().join("ours")}));

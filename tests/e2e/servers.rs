@@ -91,7 +91,7 @@ impl Hosts {
 #[test]
 fn a_cluster_of_up_grows_to_three_servers_and_outlives_the_first() {
     let (hosts, vip) = (Hosts::up_to(6), format!("https://{VIP}:6443"));
-    let up = hosts.start(2, "up --runtime=none");
+    let up = hosts.start(2, "up --runtime=none --bind-address=0.0.0.0");
     hosts.create(&url(2), "configmap before");
     drop(up);
     let server = format!("server --vip={VIP} --tls-san=api.test --node-taints=server:NoSchedule");

@@ -180,14 +180,13 @@ fn a_protection_ends_only_when_it_is_named() {
     shell.ok("coracle down");
     let log = run_once(&shell, "up --runtime none");
     assert!(log.contains("hardened: "), "{log}");
-    shell.ok("coracle up -d --runtime none --hardened=false");
+    // This flag would open a cluster that had no --bind-address.
+    shell.ok("coracle up -d --runtime none --hardened=false --expose-store-metrics");
     assert!(!is_open());
-    assert_eq!(
-        shell.ok(&format!("{set} --unset bind-address | xargs")),
-        "--hardened=false --runtime=none"
-    );
+    let left = "--expose-store-metrics --hardened=false --runtime=none";
+    assert_eq!(shell.ok(&format!("{set} --unset bind-address | xargs")), left);
     assert!(is_open());
-    assert_eq!(shell.ok(&format!("{set} | xargs")), "--hardened=false --runtime=none");
+    assert_eq!(shell.ok(&format!("{set} | xargs")), left);
 }
 
 #[test]
