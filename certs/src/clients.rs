@@ -1,19 +1,17 @@
 //! Verification of client certificates: the chain, then allowed names and revocation.
 
-use std::sync::Arc;
-
 use rustls::client::danger::HandshakeSignatureValid;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme,
-};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
+use crate::chain::{Role, Roots};
+use crate::handshake::key_only;
 use crate::live::Revoked;
-use crate::trusted_leaf::is_root;
-use crate::version_1::{as_version_3, readable};
+use crate::tls::ClientAuth;
+use crate::x509::AlternativeNames;
 
 /// Restriction by name among the certificates that the authority signed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,12 +32,8 @@ impl Allowed {
                 common_name(certificate).is_some_and(|name| names.contains(&name))
             }
             Allowed::HostNames(names) => {
-                let Ok(parsed) = ParsedCertificate::try_from(certificate) else { return false };
-                names.iter().any(|name| {
-                    ServerName::try_from(name.as_str()).is_ok_and(|name| {
-                        rustls::client::verify_server_name(&parsed, &name).is_ok()
-                    })
-                })
+                let own = AlternativeNames::of(certificate);
+                names.iter().any(|name| own.covers(name))
             }
         }
     }
@@ -53,29 +47,25 @@ pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
     Some(name.to_owned())
 }
 
-/// webpki's verifier, which here also accepts version 1 and the certificates of `roots` themselves,
-/// followed by etcd's checks of names and revocation.
+/// The check of the chain, followed by etcd's checks of names and revocation.
 #[derive(Debug)]
 pub(crate) struct ClientVerifier {
-    pub chain: Arc<dyn ClientCertVerifier>,
-    /// For leaves of version 1.
-    pub old_chain: Arc<dyn ClientCertVerifier>,
-    pub roots: Arc<RootCertStore>,
+    pub roots: Roots,
+    /// The subjects of `roots`, by which a client chooses its certificate.
+    pub hints: Vec<DistinguishedName>,
+    pub demand: ClientAuth,
+    pub algorithms: WebPkiSupportedAlgorithms,
     pub allowed: Allowed,
     pub revoked: Revoked,
 }
 
 impl ClientCertVerifier for ClientVerifier {
-    fn offer_client_auth(&self) -> bool {
-        self.chain.offer_client_auth()
-    }
-
     fn client_auth_mandatory(&self) -> bool {
-        self.chain.client_auth_mandatory()
+        self.demand == ClientAuth::Required
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.chain.root_hint_subjects()
+        &self.hints
     }
 
     fn verify_client_cert(
@@ -84,23 +74,14 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        let chain = match as_version_3(end_entity) {
-            Some(leaf) => self.old_chain.verify_client_cert(&leaf, intermediates, now),
-            None => self.chain.verify_client_cert(end_entity, intermediates, now),
-        };
-        let verified = match chain {
-            Err(_) if is_root(&self.roots, end_entity, now, |usage| usage.client_auth) => {
-                ClientCertVerified::assertion()
-            }
-            outcome => outcome?,
-        };
+        self.roots.verify(end_entity, intermediates, Role::Client, now)?;
         if !self.allowed.accepts(end_entity) {
             return Err(CertificateError::ApplicationVerificationFailure.into());
         }
         if self.revoked.names(end_entity) || self.revoked.names_any_of(intermediates) {
             return Err(CertificateError::Revoked.into());
         }
-        Ok(verified)
+        Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -109,7 +90,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chain.verify_tls12_signature(message, &readable(certificate), signature)
+        verify_tls12_signature(message, &key_only(certificate)?, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -118,10 +99,10 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chain.verify_tls13_signature(message, &readable(certificate), signature)
+        verify_tls13_signature(message, &key_only(certificate)?, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chain.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }

@@ -17,6 +17,8 @@ pub enum Error {
     Write { path: PathBuf, source: std::io::Error },
     #[error("{path} holds no PEM {expected}: {reason}")]
     Malformed { path: PathBuf, expected: &'static str, reason: String },
+    #[error("cannot use {path}: {reason}")]
+    Unusable { path: PathBuf, reason: String },
     #[error(
         "{present} is there but {missing} is not: a CA is never replaced, so put the \
          missing file back or remove both to start a new PKI"

@@ -21,7 +21,7 @@ impl Pair {
             return false;
         };
         let provider = rustls::crypto::aws_lc_rs::default_provider();
-        !chain.is_empty() && crate::version_1::certified_key(chain, key, &provider).is_ok()
+        !chain.is_empty() && crate::handshake::certified_key(chain, key, &provider).is_ok()
     }
 }
 

@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, ServerConfig};
 
+use crate::chain::Roots;
 use crate::clients::{Allowed, ClientVerifier};
 use crate::cluster::Bundle;
 use crate::error::Error;
@@ -47,7 +48,7 @@ impl Authorities {
         }
     }
 
-    fn read(&self) -> Result<RootCertStore, Error> {
+    fn read(&self) -> Result<Roots, Error> {
         match self {
             Self::All(path) => bundle(path),
             Self::Signers(path) => signers(path),
@@ -178,7 +179,7 @@ fn unusable(pair: &PairFiles, error: &rustls::Error) -> Error {
     let (certificate, key) = (pair.certificate.clone(), pair.key.clone());
     match error {
         rustls::Error::InconsistentKeys(_) => Error::KeyMismatch { certificate, key },
-        other => Error::malformed(&certificate, "usable certificate", other),
+        other => Error::Unusable { path: certificate, reason: tls::reason(other) },
     }
 }
 
@@ -207,7 +208,7 @@ fn warn_of_open_key(path: &Path) {
 }
 
 /// Reads a bundle of authorities. An empty one is an error.
-fn bundle(path: &Path) -> Result<RootCertStore, Error> {
+fn bundle(path: &Path) -> Result<Roots, Error> {
     let store = roots(&base::textfile::read(path)?).map_err(|error| no_authorities(path, error))?;
     if store.is_empty() {
         return Err(no_authorities(path, NO_CERTIFICATE));
@@ -216,9 +217,9 @@ fn bundle(path: &Path) -> Result<RootCertStore, Error> {
 }
 
 /// Reads the signing authorities of a cluster's bundle.
-fn signers(path: &Path) -> Result<RootCertStore, Error> {
+fn signers(path: &Path) -> Result<Roots, Error> {
     let bundle = Bundle::read(path)?.ok_or_else(|| Error::not_found(path))?;
-    let mut store = RootCertStore::empty();
+    let mut store = Roots::default();
     for certificate in bundle.signers() {
         let added = store.add(certificate.der().to_vec().into());
         added.map_err(|error| no_authorities(path, error))?;

@@ -22,7 +22,7 @@
 //! authority's key is not here, a certificate request is written instead.
 
 mod authority;
-mod authority_leaf;
+mod chain;
 mod clients;
 pub mod cluster;
 mod error;
@@ -30,6 +30,7 @@ mod files;
 mod from_files;
 #[cfg(test)]
 mod from_files_test;
+pub mod handshake;
 pub mod jwt;
 pub mod kubeconfig;
 mod leaf;
@@ -42,12 +43,11 @@ mod server_verifier;
 pub mod system;
 mod tls;
 mod tokens;
-mod trusted_leaf;
-pub mod version_1;
 mod watched;
 pub mod x509;
 
 pub use authority::Authority;
+pub use chain::Roots;
 pub use clients::{Allowed, common_name};
 pub use cluster::{ClusterPki, HostNames};
 pub use error::Error;

@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls_native_certs::{load_certs_from_paths, load_native_certs};
+
+use crate::chain::Roots;
 
 /// The places of the distributions' bundles, of which the first that exists counts.
 pub const BUNDLES: [&str; 5] = [
@@ -17,9 +18,12 @@ pub const BUNDLES: [&str; 5] = [
 pub const DIRECTORIES: [&str; 2] = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
 /// Unreadable certificates are skipped, as other TLS clients do.
-pub(crate) fn authorities() -> RootCertStore {
-    let mut store = RootCertStore::empty();
-    if store.add_parsable_certificates(certificates()).0 == 0 {
+pub(crate) fn authorities() -> Roots {
+    let mut store = Roots::default();
+    for certificate in certificates() {
+        let _ = store.add_quietly(certificate);
+    }
+    if store.is_empty() {
         tracing::warn!(
             "the system has no certificate authorities: install ca-certificates or set SSL_CERT_FILE"
         );

@@ -2,22 +2,21 @@
 
 use std::sync::Arc;
 
-use rustls::crypto::CryptoProvider;
+use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, ServerConfig};
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
+use crate::chain::Roots;
 use crate::clients::{Allowed, ClientVerifier};
 use crate::error::Error;
 use crate::files::Pair;
-
+use crate::handshake::certified_key;
 use crate::live::Revoked;
 use crate::protocol::Protocol;
 use crate::server_verifier::ServerVerifier;
-use crate::version_1::{self, certified_key};
 use crate::x509::{AlternativeNames, normalized_pem};
 
 /// Client certificate policy of a listener.
@@ -83,7 +82,7 @@ pub fn client_config_naming(
 }
 
 impl ServerTrust<'_> {
-    fn roots(self) -> Result<Option<RootCertStore>, Error> {
+    fn roots(self) -> Result<Option<Roots>, Error> {
         match self {
             Self::Pem(pem) => roots(pem).map(Some),
             Self::System => Ok(Some(crate::system::authorities())),
@@ -93,35 +92,42 @@ impl ServerTrust<'_> {
 }
 
 fn refused_server(error: rustls::Error) -> Error {
-    Error::tls("a listener", error)
+    Error::tls("a listener", reason(&error))
 }
 
 fn refused_client(error: rustls::Error) -> Error {
-    Error::tls("a client", error)
+    Error::tls("a client", reason(&error))
+}
+
+/// Without rustls's preamble, if the reason is ours.
+pub(crate) fn reason(error: &rustls::Error) -> String {
+    match error {
+        rustls::Error::Other(refusal) => refusal.to_string(),
+        other => other.to_string(),
+    }
 }
 
 /// Verifies the chain of a client certificate.
 pub(crate) fn client_verifier(
-    roots: RootCertStore,
+    roots: Roots,
     client_auth: ClientAuth,
     protocol: &Protocol,
 ) -> Result<ClientVerifier, Error> {
-    let roots = Arc::new(roots);
-    let build = |provider: Arc<CryptoProvider>| {
-        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider);
-        let verifier = match client_auth {
-            ClientAuth::Required => verifier,
-            ClientAuth::Optional => verifier.allow_unauthenticated(),
-        };
-        verifier.build().map_err(|error| Error::tls("a listener", error))
-    };
-    let (chain, old_chain) = (build(protocol.provider())?, build(version_1::provider())?);
-    let (allowed, revoked) = (Allowed::Anyone, Revoked::default());
-    Ok(ClientVerifier { chain, old_chain, roots, allowed, revoked })
+    if roots.is_empty() {
+        return Err(Error::tls("a listener", "there is no CA for its clients"));
+    }
+    Ok(ClientVerifier {
+        hints: roots.subjects(),
+        roots,
+        demand: client_auth,
+        algorithms: protocol.provider().signature_verification_algorithms,
+        allowed: Allowed::Anyone,
+        revoked: Revoked::default(),
+    })
 }
 
 /// The check of clients' chains that a listener with these authorities makes.
-pub fn chain_verifier(roots: RootCertStore) -> Result<Arc<dyn ClientCertVerifier>, Error> {
+pub fn chain_verifier(roots: Roots) -> Result<Arc<dyn ClientCertVerifier>, Error> {
     Ok(Arc::new(client_verifier(roots, ClientAuth::Required, &Protocol::default())?))
 }
 
@@ -153,7 +159,7 @@ pub(crate) fn server(
 /// Without `roots` any server is accepted. `unusable` describes what is wrong with the pair.
 pub(crate) fn client(
     pair: Option<&Pair>,
-    roots: Option<RootCertStore>,
+    roots: Option<Roots>,
     protocol: &Protocol,
     unusable: impl FnOnce(rustls::Error) -> Error,
 ) -> Result<ClientConfig, Error> {
@@ -178,9 +184,9 @@ fn presented(
 }
 
 /// The authorities in a text, which may be none.
-pub fn roots(pem: &str) -> Result<RootCertStore, Error> {
+pub fn roots(pem: &str) -> Result<Roots, Error> {
     let refuse = |reason: String| Error::Tls { purpose: "trusted CAs", reason };
-    let mut store = RootCertStore::empty();
+    let mut store = Roots::default();
     for certificate in CertificateDer::pem_slice_iter(normalized_pem(pem).as_bytes()) {
         let certificate = certificate.map_err(|error| refuse(pem_fault(&error).to_owned()))?;
         store.add(certificate).map_err(|error| refuse(error.to_string()))?;

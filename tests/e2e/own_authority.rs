@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tests::{Up, coracle};
+use tests::{Shell, Up, coracle, eventually};
 
 /// Authorities made with openssl, beside a data directory.
 struct Authorities {
@@ -137,4 +137,49 @@ fn an_authority_without_its_key() {
     assert_eq!(code, Some(0), "{told}");
     let (code, told) = authorities.certs(&["renew", "apiserver"]);
     assert!(code == Some(1) && told.contains("--csr-only"), "{told}");
+}
+
+#[test]
+fn members_share_a_wildcard_certificate_that_counts_only_at_its_names() {
+    let shell = Shell::new();
+    // Members connect from 127.0.0.1, whose reverse name does not fit. The certificate is signed in one step.
+    shell.ok("printf '%s\n' '127.0.0.1 localhost m1.store.test m2.store.test m3.store.test' \
+            '127.0.0.5 new.store.test' '127.0.0.6 a.b.store.test' '127.0.0.7 other.test' >/etc/hosts
+        new='openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -config /dev/null'
+        $new -subj /CN=ca -keyout ca.key -out ca.crt -addext basicConstraints=CA:TRUE
+        $new -subj /CN=member -keyout member.key -out member.crt -CA ca.crt -CAkey ca.key \
+            -addext basicConstraints=CA:TRUE -addext 'subjectAltName=DNS:*.store.test'");
+    let peer_url = |number: u8| format!("https://m{number}.store.test:{number}2380");
+    let start = |number: u8, members: u8, state: &str| {
+        let cluster: Vec<String> =
+            (1..=members).map(|member| format!("m{member}={}", peer_url(member))).collect();
+        shell.ok(&format!(
+            "coracle store --name m{number} --data-dir m{number} --initial-cluster {} \
+                --initial-cluster-state {state} --{{listen,advertise}}-client-urls=http://127.0.0.1:{number}2379 \
+                --listen-peer-urls https://127.0.0.1:{number}2380 --initial-advertise-peer-urls {} \
+                --peer-cert-file member.crt --peer-key-file member.key --peer-trusted-ca-file ca.crt \
+                --peer-client-cert-auth >m{number}.log 2>&1 & echo $! >>pids",
+            cluster.join(","),
+            peer_url(number)
+        ));
+    };
+    let ctl = |number: u8, words: &str| {
+        shell.run(&format!("coracle ctl --endpoints http://127.0.0.1:{number}2379 {words}"))
+    };
+    start(1, 2, "new");
+    start(2, 2, "new");
+    eventually("a cluster", || ctl(1, "put a b").succeeded());
+    let add = format!("member add m3 --peer-urls {}", peer_url(3));
+    eventually("a third member", || ctl(1, &add).succeeded());
+    start(3, 3, "existing");
+    eventually("the write on the third", || ctl(3, "get a --print-value-only").stdout == "b\n");
+
+    for (source, is_admitted) in [(5, true), (6, false), (7, false), (8, false)] {
+        let answer = shell.run(&format!(
+            "curl -sS --interface 127.0.0.{source} --cacert ca.crt --cert member.crt --key member.key {}/version",
+            peer_url(1)
+        ));
+        assert_eq!(answer.succeeded(), is_admitted, "127.0.0.{source}: {answer:?}");
+    }
+    shell.ok("kill $(cat pids)");
 }

@@ -1,5 +1,6 @@
 //! X.509 templates of the cluster's leaves and authorities.
 
+use super::authorities::AuthorityKind;
 use super::settings::Validity;
 use crate::leaf::{Leaf, Usage};
 use crate::x509::{
@@ -65,4 +66,20 @@ pub(crate) fn of_authority(common_name: &str, validity: Validity) -> Template {
         authority: Some(AuthorityConstraint::default()),
         ..Template::new(Subject::new(common_name, &[]), validity.not_before, validity.not_after)
     }
+}
+
+/// True if `certificate` has the form that [`of_authority`] gives to one of a cluster's authorities.
+pub(crate) fn is_own_authority(certificate: &Certificate) -> bool {
+    // Key usage, basic constraints and the key's identifier.
+    const EXTENSIONS: usize = 3;
+    let validity =
+        Validity { not_before: certificate.not_before(), not_after: certificate.not_after() };
+    let has_form = |kind: AuthorityKind| {
+        let own = of_authority(kind.common_name(), validity);
+        *certificate.subject() == own.subject && certificate.key_usages() == own.key_usages
+    };
+    AuthorityKind::ALL.into_iter().any(has_form)
+        && certificate.issuer() == certificate.subject()
+        && certificate.extensions().len() == EXTENSIONS
+        && certificate.path_len().is_none()
 }

@@ -42,11 +42,7 @@ fn phase(directory: &Path, kind: AuthorityKind, now: OffsetDateTime) -> Phase {
 /// True if a verifier that trusts `bundle` accepts `pair` at `now`.
 fn trusts(bundle: &str, pair: &Pair, now: OffsetDateTime) -> bool {
     let roots = crate::tls::roots(bundle).expect("a bundle");
-    let provider = std::sync::Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let verifier =
-        rustls::server::WebPkiClientVerifier::builder_with_provider(roots.into(), provider)
-            .build()
-            .expect("a verifier");
+    let verifier = crate::chain_verifier(roots).expect("a verifier");
     let chain: Vec<CertificateDer<'static>> = crate::tls::chain(pair).expect("a chain");
     let now = u64::try_from(now.unix_timestamp()).expect("after the epoch");
     let now = UnixTime::since_unix_epoch(std::time::Duration::from_secs(now));

@@ -16,6 +16,8 @@ pub enum Error {
          P-521, and Ed25519 are, as PKCS#8, PKCS#1 or SEC1"
     )]
     UnknownKey,
+    #[error("its RSA key has {bits} bits, and 2048 to 8192 are needed: replace the key")]
+    RsaKeySize { bits: usize },
     #[error("cannot generate keys of the kind {algorithm:?} with size {size}: {reason}")]
     UnknownKeyKind { algorithm: String, size: i64, reason: &'static str },
     #[error("cannot generate a key: the random source or the library failed")]

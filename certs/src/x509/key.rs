@@ -85,6 +85,9 @@ impl PrivateKey {
             let bits = u32::try_from(bits).map_err(|_| Error::UnknownKey)?;
             return Self::new(KeyMaterial::Rsa(pair), KeyAlgorithm::Rsa(bits));
         }
+        if let Some(modulus) = rsa_modulus(der) {
+            check_rsa_modulus(&modulus)?;
+        }
         match Ed25519KeyPair::from_pkcs8_maybe_unchecked(der) {
             Ok(pair) => Self::new(KeyMaterial::Ed25519(pair), KeyAlgorithm::Ed25519),
             Err(_) => Err(Error::UnknownKey),
@@ -193,6 +196,24 @@ fn key_size(bits: u32) -> Result<rsa::KeySize, Error> {
             reason: "RSA keys are generated with 2048, 3072, 4096 or 8192 bits",
         }),
     }
+}
+
+/// Refuses the sizes that aws-lc does not take for TLS.
+pub(crate) fn check_rsa_modulus(modulus: &[u8]) -> Result<(), Error> {
+    let first = modulus.iter().position(|byte| *byte != 0);
+    let bits =
+        first.map_or(0, |at| (modulus.len() - at) * 8 - modulus[at].leading_zeros() as usize);
+    if (2048..=8192).contains(&bits) { Ok(()) } else { Err(Error::RsaKeySize { bits }) }
+}
+
+/// The modulus of a private key in PKCS#8 or PKCS#1; `None` if it is no RSA key.
+fn rsa_modulus(der: &[u8]) -> Option<Vec<u8>> {
+    let contents = pkcs8_contents(der).unwrap_or_else(|_| der.to_vec());
+    let numbers = yasna::parse_der(&contents, |reader| {
+        reader.collect_sequence_of(|number| number.read_tagged_der())
+    });
+    let modulus = numbers.ok()?.into_iter().nth(1)?;
+    (modulus.tag() == yasna::tags::TAG_INTEGER).then(|| modulus.value().to_vec())
 }
 
 /// The RSAPrivateKey (PKCS#1) inside PKCS#8.

@@ -64,6 +64,7 @@ pub use extensions::{BasicConstraints, Extension};
 pub use identifier::{ObjectIdentifier, oid};
 pub use issuer::{Issuer, self_sign};
 pub use key::PrivateKey;
+pub(crate) use key::check_rsa_modulus;
 pub use names::AlternativeNames;
 pub use ocsp::{
     Answer, CertificateId, CertificateStatus, Hash, OcspError, OcspRequest, OcspResponse, Refusal,

@@ -80,6 +80,22 @@ impl AlternativeNames {
         names
     }
 
+    /// True if a certificate with these names is valid for a host name or an address. A wildcard stands for one
+    /// whole label, the first.
+    pub fn covers(&self, host: &str) -> bool {
+        if let Ok(address) = host.parse::<IpAddr>() {
+            return self.addresses.iter().any(|own| own.to_canonical() == address.to_canonical());
+        }
+        let relative = host.strip_suffix('.').unwrap_or(host);
+        let wildcard = match relative.split_once('.') {
+            Some((label, parent)) if !label.is_empty() => Some(format!("*.{parent}")),
+            _ => None,
+        };
+        let mut spellings = [host, relative].into_iter().chain(wildcard.as_deref());
+        !relative.is_empty()
+            && spellings.any(|name| self.hosts.iter().any(|own| own.eq_ignore_ascii_case(name)))
+    }
+
     pub fn is_empty(&self) -> bool {
         self.hosts.is_empty()
             && self.addresses.is_empty()

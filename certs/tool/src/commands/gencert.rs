@@ -29,7 +29,7 @@ pub(crate) const COMMAND: Command = Command {
            Prints JSON with cert, csr and key, which {json} -bare writes to files.\n\n\
            -initca creates a self-signed CA, with -ca-key from an existing key.\n\
            -renewca renews a CA with the same key, subject and lifetime.\n\
-           An unknown profile is an error here; CFSSL uses the default one instead.\n\n\
+           An unknown profile is an error, unless there are none: then the default one signs.\n\n\
            Examples:\n  \
            {name} gencert -initca ca-csr.json | {json} -bare ca\n  \
            {name} gencert -ca ca.pem -ca-key ca-key.pem -config config.json -profile server \\\n      \

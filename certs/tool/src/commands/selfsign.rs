@@ -39,7 +39,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     }
     let config = signing_config(&call.flags)?;
     let mut profile =
-        config.profile(call.flags.text(catalog::PROFILE).unwrap_or_default())?.clone();
+        config.profile_to_sign_with(call.flags.text(catalog::PROFILE).unwrap_or_default())?.clone();
     if call.flags.text(catalog::CONFIG).is_none() {
         profile.expiry = Some(self_signing::LIFETIME);
     }

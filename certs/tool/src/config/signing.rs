@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::profile::Profile;
 use crate::json::{Document, Error, Node};
+use crate::log;
 use crate::remote::AuthKey;
 
 #[derive(Clone, Debug)]
@@ -44,9 +45,23 @@ impl SigningConfig {
         Ok(Self { default, profiles })
     }
 
-    /// The profile `name`, or the default one if it is empty. CFSSL also uses the default one for an
-    /// unknown name, which gives a certificate with other usages than requested.
+    /// The profile `name`. Without any profiles the default one stands for every name, as in CFSSL.
     pub fn profile(&self, name: &str) -> Result<&Profile, UnknownProfile> {
+        if self.profiles.is_empty() { Ok(&self.default) } else { self.exact_profile(name) }
+    }
+
+    /// As [`Self::profile`], with a warning if the default one stands in.
+    pub fn profile_to_sign_with(&self, name: &str) -> Result<&Profile, UnknownProfile> {
+        let profile = self.profile(name)?;
+        if let Err(unknown) = self.exact_profile(name) {
+            log::warning!("{unknown}; signing with the default one");
+        }
+        Ok(profile)
+    }
+
+    /// The profile `name`, or the default one if it is empty. CFSSL also uses the default one for a
+    /// misspelt name, which gives a certificate with other usages than requested.
+    pub fn exact_profile(&self, name: &str) -> Result<&Profile, UnknownProfile> {
         if name.is_empty() || (name == "default" && !self.profiles.contains_key(name)) {
             return Ok(&self.default);
         }

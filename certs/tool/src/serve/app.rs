@@ -55,7 +55,10 @@ impl App {
     /// A locally configured profile. Others of a remote server are not available to clients, because
     /// requests to it are authenticated with this server's key.
     pub fn profile(&self, name: &str) -> Result<&Profile, Failure> {
-        Ok(self.signer.config.profile(name)?)
+        let config = &self.signer.config;
+        let is_forwarded = self.signer.remote.is_some() || config.default.remote.is_some();
+        let profile = if is_forwarded { config.exact_profile(name) } else { config.profile(name) };
+        Ok(profile?)
     }
 
     /// Runs CPU-bound work, such as generating an RSA key, on the blocking thread pool.

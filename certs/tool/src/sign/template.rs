@@ -32,7 +32,7 @@ pub(crate) fn template(
     issuer: Option<&Certificate>,
     now: OffsetDateTime,
 ) -> Result<Template, Refusal> {
-    let profile = config.profile(&sign_request.profile)?;
+    let profile = config.profile_to_sign_with(&sign_request.profile)?;
     let default = &config.default;
     check_authority(sign_request, profile, issuer)?;
     let (not_before, not_after) = validity(sign_request, profile, default, now)?;

@@ -129,6 +129,25 @@ fn authorities_that_cannot_sign_are_named() {
 }
 
 #[test]
+fn without_profiles_the_default_signs_with_a_warning() {
+    let dir = dir();
+    dir.write("config.json", r#"{"signing": {"default": {"expiry": "1h", "usages": ["any"]}}}"#);
+    let made = dir.json(our_cfssl(), "genkey request.json");
+    dir.write("a.csr", made["csr"].as_str().expect("a request"));
+    for (command, arguments) in [
+        (GENCERT, "request.json"),
+        ("gencert -ca ca.pem -ca-key ca-key.pem", "request.json"),
+        ("sign -ca ca.pem -ca-key ca-key.pem -config config.json", "a.csr"),
+        ("selfsign", "a.example request.json"),
+    ] {
+        let output = dir.output(our_cfssl(), &format!("{command} -profile server {arguments}"));
+        let (printed, logged) = texts(&output);
+        assert!(printed.contains("BEGIN CERTIFICATE"), "{command}: {logged}");
+        assert_eq!(logged.matches("there is no profile \"server\"").count(), 1, "{logged}");
+    }
+}
+
+#[test]
 fn profiles_refuse_by_name() {
     let dir = dir();
     dir.write("other.json", r#"{"CN": "a", "hosts": ["other.test"]}"#);
