@@ -28,6 +28,7 @@ mod evidence;
 mod faults;
 mod firewalls;
 mod full_disk;
+mod hard_way;
 mod hardening;
 mod health;
 mod hollow_pods;

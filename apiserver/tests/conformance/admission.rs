@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use apiserver::admission::{Plugins, Settings};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use http::Response;
@@ -91,6 +92,44 @@ async fn a_mutation_is_defaulted_shown_again_and_validated() {
     let warnings = world.patch("/api/v1/namespaces/default", "merge", &label).await.warnings();
     assert!(warnings[1].contains("p: privileged"), "{warnings:?}");
     assert!(world.post(PODS, &pod("q")).await.refusal(403).1.contains("violates PodSecurity"));
+}
+
+#[tokio::test]
+async fn privileged_containers_can_be_refused_in_pods_and_templates() {
+    const REFUSAL: &str = "securityContext.privileged: Forbidden: disallowed by cluster policy";
+    let container = json!({"name": "x", "image": "i", "securityContext": {"privileged": true}});
+    let mut privileged = pod("old");
+    privileged["spec"]["initContainers"] = json!([container]);
+    let before = World::with_pod().await;
+    before.post(PODS, &privileged).await.expect(201);
+
+    let mut settings = Settings::default();
+    settings.refuses_privileged = true;
+    let plugins = Plugins::default().with(settings);
+    let world = World::start(before.store.clone(), |config| config.plugins = plugins).await;
+    let world = world.expect("an apiserver");
+    world.post(PODS, &pod("plain")).await.expect(201);
+    privileged["metadata"]["name"] = "new".into();
+    let refused = world.post(PODS, &privileged).await;
+    refused.refused_with(422, &format!("Pod \"new\" is invalid: spec.initContainers[0].{REFUSAL}"));
+
+    let template = json!({"metadata": {"name": "t"}, "template": {"spec": privileged["spec"]}});
+    let refused = world.post("/api/v1/namespaces/default/podtemplates", &template).await;
+    refused.refused_with(422, &format!("template.spec.initContainers[0].{REFUSAL}"));
+
+    let debugger = json!({"spec": {"ephemeralContainers": [container]}});
+    let refused = world.patch(&format!("{PODS}/p/ephemeralcontainers"), "merge", &debugger).await;
+    refused.refused_with(422, &format!("spec.ephemeralContainers[0].{REFUSAL}"));
+
+    let mut on_host = pod("on-host");
+    on_host["spec"]["hostNetwork"] = true.into();
+    on_host["spec"]["securityContext"] = json!({"windowsOptions": {"hostProcess": true}});
+    world.post(PODS, &on_host).await.refused_with(422, "hostProcess containers are disallowed");
+
+    let old = format!("{PODS}/old");
+    world.patch(&old, "merge", &json!({"metadata": {"labels": {"a": "b"}}})).await.expect(200);
+    let image = json!({"spec": {"initContainers": [{"name": "x", "image": "other"}]}});
+    world.patch(&old, "strategic-merge", &image).await.refused_with(422, REFUSAL);
 }
 
 #[tokio::test]

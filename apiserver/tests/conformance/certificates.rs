@@ -119,6 +119,17 @@ async fn ask(world: &World, path: &str, token: &str) -> crate::harness::Answer {
 }
 
 #[tokio::test]
+async fn a_bootstrap_token_lets_in_nobody_if_such_tokens_are_off() {
+    let mut world =
+        World::configured(|config| config.access.authentication.refuses_bootstrap_tokens = true)
+            .await;
+    let far = "2999-01-01T00:00:00Z";
+    world.post(SECRETS, &token("abcdef", "0123456789abcdef", far)).await.expect(201);
+    world.identify(None);
+    ask(&world, REQUESTS, "Bearer abcdef.0123456789abcdef").await.refusal(401);
+}
+
+#[tokio::test]
 async fn a_bootstrap_token_lets_in_who_joins_and_no_further() {
     let mut world = World::new().await;
     let far = "2999-01-01T00:00:00Z";

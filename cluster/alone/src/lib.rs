@@ -5,6 +5,7 @@ pub mod component;
 #[cfg(feature = "node")]
 pub mod dns;
 pub mod explain;
+pub mod flags;
 #[cfg(feature = "node")]
 pub mod pod_network;
 #[cfg(feature = "node")]

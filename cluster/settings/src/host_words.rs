@@ -4,6 +4,7 @@ use local::exit::Usage;
 
 use crate::Role;
 use crate::kubelet::upstream::without_unread;
+use crate::upstream::Part;
 
 const NODE_IP: &str = "--node-ip";
 const ADVERTISE: &str = "--advertise-address";
@@ -17,17 +18,33 @@ const SHORT_FLAGS: [(&str, &str); 5] = [
     ("-t", "--token"),
 ];
 
-/// Rewrites the words after the role's name for clap. Also returns the warning.
-pub fn respell(role: Role, words: &[String]) -> Result<(Vec<String>, Option<String>), Usage> {
+/// Rewrites the words after the role's name for clap. Also returns the warnings.
+pub fn respell(role: Role, words: &[String]) -> Result<(Vec<String>, Vec<String>), Usage> {
     let has_subcommand = words.first().is_some_and(|word| !word.starts_with('-'));
     match role {
-        Role::Agent => without_unread(&in_long_form(words)),
+        Role::Agent => {
+            let mut words = in_long_form(words);
+            pass_on_unset(&mut words);
+            without_unread(&words, |command| Role::Agent.augment(command))
+        }
         Role::Server if !has_subcommand => {
             let mut words = in_long_form(words);
             let warning = demote_advertised(&mut words);
-            Ok((words, warning))
+            Ok((words, warning.into_iter().collect()))
         }
-        Role::Server | Role::Up | Role::Test => Ok((words.to_vec(), None)),
+        Role::Server | Role::Up | Role::Test => Ok((words.to_vec(), Vec::new())),
+    }
+}
+
+/// An empty value unsets a flag of the kubelet, but the agent's option would refuse it.
+fn pass_on_unset(words: &mut [String]) {
+    let mut is_value = false;
+    for word in words {
+        let name = word.strip_prefix("--").and_then(|flag| flag.strip_suffix('='));
+        if let Some(name) = name.filter(|name| !is_value && Part::Kubelet.is_unset(name, "")) {
+            *word = format!("--kubelet-arg={name}=");
+        }
+        is_value = word.starts_with("--") && word.ends_with("-arg");
     }
 }
 
@@ -77,6 +94,14 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg(feature = "node")]
+    fn an_agent_takes_the_empty_defaults_of_the_kubelet() {
+        let words = ["--pod-manifest-path=", "--node-ip", ""].map(str::to_owned);
+        let (words, _) = respell(Role::Agent, &words).expect("they are defaults");
+        assert_eq!(words, ["--kubelet-arg=pod-manifest-path=", "--kubelet-arg=node-ip="]);
+    }
+
+    #[test]
     fn the_forms_of_k3s_become_those_of_clap() {
         for (line, expected, warns) in [
             ("-s https://a:1 -t=b=", "--server https://a:1 --token=b=", false),
@@ -88,7 +113,7 @@ mod tests {
         ] {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
             let (words, warning) = respell(Role::Server, &words).expect(line);
-            assert_eq!((words.join(" ").as_str(), warning.is_some()), (expected, warns));
+            assert_eq!((words.join(" ").as_str(), !warning.is_empty()), (expected, warns));
         }
     }
 }

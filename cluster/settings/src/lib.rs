@@ -20,7 +20,6 @@ pub mod agent;
 pub mod api;
 pub mod cluster;
 pub mod cluster_file;
-pub mod component_flags;
 pub mod controllers;
 pub mod declaration;
 pub mod documents;
@@ -56,6 +55,7 @@ pub mod switches;
 pub mod test_cluster;
 pub mod tls;
 pub mod token;
+pub mod upstream;
 mod values;
 
 pub use self::names::Key;

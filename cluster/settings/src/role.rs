@@ -50,7 +50,7 @@ impl Role {
         Self::WITH_DIRECTORY.into_iter().find(|role| role.name() == name)
     }
 
-    fn augment(self, command: Command) -> Command {
+    pub(crate) fn augment(self, command: Command) -> Command {
         match self {
             Self::Test => TestSettings::augment_args(Sources::augment_args(command)),
             #[cfg(not(feature = "node"))]

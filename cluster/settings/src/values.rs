@@ -176,6 +176,15 @@ impl Values {
         self.off.retain(|name| is_kept(Key::unchecked(name)));
     }
 
+    /// Only these items, and only the settings that have one.
+    pub(crate) fn with_items(mut self, is_kept: impl Fn(Key, &str) -> bool) -> Self {
+        self.by_name.retain(|name, value| {
+            value.items.retain(|item| is_kept(Key::unchecked(name), item));
+            !value.items.is_empty()
+        });
+        self.without_switched_off()
+    }
+
     pub fn switch_on(&mut self, key: Key) {
         self.insert(key.to_string(), Value { kind: Kind::Plain, items: vec![], is_list: false });
     }

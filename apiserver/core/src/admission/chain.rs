@@ -11,8 +11,8 @@ use super::{
     certificate_signing, certificate_subject, default_ingress_class, default_toleration_seconds,
     deny_external_ips, device_admin_access, device_status, event_rate_limit, host_key,
     limit_ranger, mountable_secrets, namespace_lifecycle, node_restriction, owner_references,
-    pod_resize, pod_security, pod_topology_labels, priority, runtime_class, service_account,
-    storage, taint_nodes_by_condition, trust_bundle_attest,
+    pod_resize, pod_security, pod_topology_labels, priority, privileged, runtime_class,
+    service_account, storage, taint_nodes_by_condition, trust_bundle_attest,
 };
 
 type Plugin = fn(&mut Request<'_>, &dyn Lister) -> Result<(), Status>;
@@ -163,6 +163,7 @@ impl Plugins {
                 device_admin_access::admit(request, lister)?;
                 device_status::admit(request)?;
                 host_key::admit(request)?;
+                privileged::admit(request)?;
                 VALIDATING
             }
         };

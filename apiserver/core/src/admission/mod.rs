@@ -35,6 +35,7 @@ mod pod_security;
 mod pod_security_settings;
 mod pod_topology_labels;
 mod priority;
+mod privileged;
 mod request;
 mod runtime_class;
 mod service_account;

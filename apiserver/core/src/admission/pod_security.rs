@@ -16,7 +16,7 @@ use crate::admission::annotate;
 const MAX_EXISTING_PODS: usize = 3000;
 
 /// The path of each kind's pod template.
-const TEMPLATES: [(&str, &str, &str); 8] = [
+pub(super) const TEMPLATES: [(&str, &str, &str); 8] = [
     ("", "podtemplates", "template"),
     ("", "replicationcontrollers", "spec.template"),
     ("apps", "daemonsets", "spec.template"),

@@ -19,6 +19,8 @@ pub struct Settings {
     /// The seconds of the default tolerations, if they are not upstream's.
     pub not_ready_seconds: Option<u32>,
     pub unreachable_seconds: Option<u32>,
+    /// True for `--allow-privileged=false`.
+    pub refuses_privileged: bool,
     pub mutating_users: WebhookUsers,
     pub validating_users: WebhookUsers,
 }

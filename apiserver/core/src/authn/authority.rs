@@ -9,7 +9,6 @@ use certs::cluster::Bundle;
 use certs::rotation::REVOCATION_LISTS;
 use certs::x509::Certificate;
 use certs::{Authorities, RevocationFile};
-use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 
@@ -27,12 +26,10 @@ struct Trusted {
 }
 
 fn trusted(certificates: Vec<&Certificate>) -> Result<Trusted, String> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates.iter().map(|one| one.der().into()));
-    Ok(Trusted {
-        pem: certificates.iter().map(|one| one.to_pem()).collect(),
-        verifier: certs::chain_verifier(roots).map_err(|_| "it has no certificate in PEM")?,
-    })
+    let pem: String = certificates.iter().map(|certificate| certificate.to_pem()).collect();
+    let roots = certs::roots(&pem).map_err(|error| error.to_string())?;
+    let verifier = certs::chain_verifier(roots).map_err(|_| "it has no certificate in PEM")?;
+    Ok(Trusted { pem, verifier })
 }
 
 fn all(pem: &str) -> Result<Trusted, String> {

@@ -87,7 +87,7 @@ async fn locally(
     if identity.is_none() {
         identity = token_secret::authenticate(with, token).await?;
     }
-    if identity.is_none() {
+    if identity.is_none() && !settings.refuses_bootstrap_tokens {
         identity = bootstrap_token::authenticate(with.registry, token).await;
     }
     if let (None, Some(providers)) = (&identity, &settings.providers) {

@@ -15,6 +15,8 @@ pub struct Authentication {
     /// own verification of clients.
     pub accepts_proxies: bool,
     pub token_file: Option<TokenFile>,
+    /// True for `--enable-bootstrap-token-auth=false`.
+    pub refuses_bootstrap_tokens: bool,
     pub issuer: Issuer,
     pub providers: Option<Providers>,
     pub webhook: Option<TokenWebhook>,

@@ -71,11 +71,12 @@ fn pair_fault(certificates: Vec<Pem>, keys: Vec<Pem>) -> Option<String> {
     let chain = certificates.into_iter().filter(|block| block.label == CERTIFICATE);
     let chain = chain.map(|block| CertificateDer::from(block.contents)).collect();
     let provider = rustls::crypto::aws_lc_rs::default_provider();
-    match certs::version_1::certified_key(chain, key, &provider) {
+    match certs::handshake::certified_key(chain, key, &provider) {
         Ok(_) => None,
         Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => {
             Some("private key does not match public key".to_owned())
         }
+        Err(Error::Other(refusal)) => Some(refusal.to_string()),
         Err(error) => Some(format!("the certificate and the key are no pair: {error}")),
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use certs::LiveServer;
-use certs::version_1::readable;
+use certs::handshake::key_only;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -73,6 +73,8 @@ impl ClientCertVerifier for Handshake {
         if self.settings.is_user(&chain) || self.settings.is_proxy(&chain) {
             return Ok(ClientCertVerified::assertion());
         }
+        // A refused key is the better reason.
+        key_only(leaf)?;
         Err(CertificateError::UnknownIssuer.into())
     }
 
@@ -82,7 +84,7 @@ impl ClientCertVerifier for Handshake {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, &readable(certificate), signature, &self.algorithms)
+        verify_tls12_signature(message, &key_only(certificate)?, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -91,7 +93,7 @@ impl ClientCertVerifier for Handshake {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, &readable(certificate), signature, &self.algorithms)
+        verify_tls13_signature(message, &key_only(certificate)?, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -59,7 +59,7 @@ pub use groups::flowcontrol;
 pub use groups::scheduling::priority_class;
 pub use groups::storage::default_storage_class;
 pub use plain::Plain;
-pub use pod_spec::adopt_app_armor_annotations;
+pub use pod_spec::{CONTAINER_LISTS, adopt_app_armor_annotations};
 pub use row::{Column, Resource, Subresource, Verb};
 pub use rule::{Check, Rule};
 pub use scale::{custom_scale, scale};

@@ -28,7 +28,8 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     let started = Instant::now();
     envtest::version(options.api.version)?.into_iter().for_each(base::version::Minor::emulate);
     options.check()?;
-    if let Some(warning) = options.features.judge()?.warning() {
+    let ignored = options.features.judge()?;
+    for warning in ignored.warning().into_iter().chain(options.api.access.audit.note()) {
         tracing::warn!("{warning}");
     }
     envtest::end_with_suite()?;

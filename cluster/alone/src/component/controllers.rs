@@ -79,7 +79,7 @@ impl Controllers {
         self.common.check_ranges(self.service_cluster_ip_range)?;
         anyhow::ensure!(
             self.allocate_node_cidrs.unwrap_or(false) == self.common.cluster_cidr.is_some(),
-            Usage("give both --allocate-node-cidrs and --cluster-cidr, or neither".to_owned())
+            Usage("--allocate-node-cidrs needs --cluster-cidr; give both, or neither".to_owned())
         );
         if let Some(name) = &self.cluster_name {
             tracing::info!("managing the cluster {name:?}");

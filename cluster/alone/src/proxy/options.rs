@@ -3,37 +3,9 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command};
 use findings::Findings;
 use proxy::config::{Config, FIELDS};
-
-/// Flags of kube-proxy that cannot be honoured, with the way out.
-const UNSUPPORTED: [(&[&str], &str); 6] = [
-    (&["master"], "put the server into --kubeconfig"),
-    (&["bind-address"], "use --nodeport-addresses"),
-    (
-        &["v", "vmodule", "logging-format", "log-flush-frequency"],
-        "use --log-level and --log-format",
-    ),
-    (&["pod-bridge-interface", "pod-interface-name-prefix"], "use --cluster-cidr"),
-    (
-        &["kube-api-burst", "kube-api-qps", "kube-api-content-type", "config-sync-period"],
-        "the proxy only watches, in JSON",
-    ),
-    (
-        &[
-            "bind-address-hard-fail",
-            "feature-gates",
-            "init-only",
-            "oom-score-adj",
-            "profiling",
-            "show-hidden-metrics-for-version",
-            "write-config-to",
-        ],
-        "leave it out",
-    ),
-];
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
@@ -87,9 +59,7 @@ impl clap::Args for Fields {
                 _ => flag,
             }
         });
-        let refused = UNSUPPORTED.iter().flat_map(|(flags, _)| *flags);
-        let refused = refused.map(|flag| Arg::new(flag).long(flag).num_args(0..=1).hide(true));
-        command.args(honoured).args(refused).args_override_self(true)
+        command.args(honoured).args_override_self(true)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -99,12 +69,6 @@ impl clap::Args for Fields {
 
 impl clap::FromArgMatches for Fields {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        for (flags, advice) in UNSUPPORTED {
-            if let Some(flag) = flags.iter().find(|flag| matches.contains_id(flag)) {
-                let message = format!("--{flag} is not supported: {advice}");
-                return Err(clap::Error::raw(ErrorKind::UnknownArgument, message));
-            }
-        }
         let given = |at: usize| Some((at, matches.get_one::<String>(FIELDS[at].path)?.clone()));
         Ok(Self((0..FIELDS.len()).filter_map(given).collect()))
     }

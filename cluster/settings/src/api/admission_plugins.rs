@@ -27,6 +27,10 @@ pub struct AdmissionPlugins {
     #[arg(long, value_name = "FILE")]
     #[setting(protects)]
     admission_control_config_file: Option<Input>,
+    /// Allow privileged containers in pods and pod templates [default: true]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[setting(protects_unless("true"))]
+    allow_privileged: Option<bool>,
     /// Time for which a new pod stays on a node that is not ready, unless it has its own toleration [default: 300]
     #[arg(long, value_name = "SECONDS")]
     default_not_ready_toleration_seconds: Option<u32>,
@@ -83,6 +87,7 @@ impl AdmissionPlugins {
                  --admission-control-config-file must be given together; add the one that is missing"
             )));
         }
+        settings.refuses_privileged = self.allow_privileged == Some(false);
         settings.not_ready_seconds = self.default_not_ready_toleration_seconds;
         settings.unreachable_seconds = self.default_unreachable_toleration_seconds;
         Ok(plugins.with(settings))

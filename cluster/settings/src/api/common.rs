@@ -46,7 +46,6 @@ pub struct ApiSettings {
 
 impl ApiSettings {
     pub fn check(&self) -> Result<(), Usage> {
-        self.admission.chosen()?;
-        self.access.audit.check()
+        self.admission.chosen().map(drop)
     }
 }

@@ -10,7 +10,6 @@ pub mod features;
 pub mod history;
 pub mod insecure_port;
 pub mod memory_budget;
-pub mod upstream;
 
 pub use self::common::ApiSettings;
 pub use self::contradiction::contradiction;

@@ -346,6 +346,14 @@ impl Settings {
             "several real nodes need --runtime containers without --cni-conf-dir; --runtime hollow \
              simulates them"
                 .to_owned()
+        } else if are_real
+            && self.nodes > self.isolation.control_planes
+            && self.api.access.refuses_bootstrap_tokens()
+        {
+            format!(
+                "--nodes {}: further nodes join by bootstrap tokens, so leave out --enable-bootstrap-token-auth=false",
+                self.nodes
+            )
         } else if !are_real && self.per_node.need_containers() {
             "--publish and --mount need --runtime containers".to_owned()
         } else if !self.per_node.machine_ports.is_empty()
@@ -422,9 +430,13 @@ mod tests {
         assert_eq!(refusal(&["--nodes", "3", "--runtime", "hollow"]), None);
         assert_eq!(refusal(&["--nodes", "32", "--runtime", "containers"]), None);
         assert_eq!(refusal(&["--secure-port", "0", "--client-port", "0"]), None);
+        let no_tokens = "--enable-bootstrap-token-auth=false";
+        assert_eq!(refusal(&[no_tokens]), None);
+        assert_eq!(refusal(&[no_tokens, "--nodes", "3", "--runtime", "hollow"]), None);
         for (arguments, flag) in [
             (&["--nodes", "33"][..], "at most 32"),
             (&["--nodes", "2", "--runtime", "containers", "--cni-conf-dir"], "--cni-conf-dir"),
+            (&["--nodes", "2", no_tokens], "join by bootstrap tokens"),
             (&["--runtime", "hollow", "--publish", "8080:80"], "--runtime containers"),
             (&["--runtime", "none", "--node-label", "a=b"], "--node-label"),
             (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use base::text::parse_bool;
 use clap::{Arg, ArgAction, Command};
 use findings::{Findings, Refusals};
 use serde_json::Value;
@@ -9,7 +10,7 @@ use serde_json::Value;
 use super::conventions::Conventions;
 use super::parts::Part;
 use crate::flags::{canonical, find, name_and_value};
-use crate::kinds::{Kind, anchored};
+use crate::kinds::{Kind, anchored, is};
 use crate::kubelet::config_file::read as read_file;
 use crate::kubelet::upstream::value_fault;
 use crate::{Key, Role, Values, key, keys, test_cluster};
@@ -29,6 +30,8 @@ pub struct Flags {
     pub(super) kubelet_documents: Vec<(String, Value, PathBuf)>,
     /// The field and the folder of the kubelet's `config-dir`.
     pub(super) kubelet_drop_ins: Option<(String, PathBuf)>,
+    /// The flags of the kubelet and the API server that have an empty value, which wins over a file.
+    pub(super) unset: Vec<String>,
     pub findings: Findings,
     /// Warnings about settings that have another effect here.
     pub(super) remarks: Vec<String>,
@@ -58,6 +61,7 @@ impl Flags {
             added: Vec::new(),
             kubelet_documents: Vec::new(),
             kubelet_drop_ins: None,
+            unset: Vec::new(),
             findings: Findings::default(),
             remarks: Vec::new(),
             conventions: Conventions::default(),
@@ -136,7 +140,12 @@ impl Flags {
         let flag = self.find(key.name()).cloned();
         let key = flag.as_ref().map_or(key, Key::from_flag);
         let name = key.name();
-        let value = canonical(key, value);
+        // Go's flags also take `True` and `1`.
+        let value = match parse_bool(value).filter(|_| flag.as_ref().is_some_and(is::<bool>)) {
+            Some(true) => "true",
+            Some(false) => "false",
+            None => canonical(key, value),
+        };
         if self.role == Role::Test {
             if test_cluster::is_agreed(key, value) {
                 return;

@@ -2,7 +2,6 @@
 //! upstream's components. [`resolve`] puts them below the flags of a command line.
 
 mod conventions;
-mod dispensable;
 mod drop_ins;
 mod flags;
 #[cfg(feature = "node")]
@@ -34,9 +33,9 @@ pub use self::flags::{Flags, Outcome};
 pub use self::idle_audit::drop_idle_audit;
 pub use self::kubelet_env::add_kubelet_arguments;
 pub use self::native::API_VERSION;
-pub use self::parts::Part;
 pub use self::schema::schema;
 pub use self::sources::{KubeletSources, Resolved, Sources, config_text, for_service, resolve};
 pub use self::translation::{read, source};
 #[cfg(feature = "node")]
 pub use self::validation::{check_files, intended_role, validate};
+pub use crate::upstream::Part;

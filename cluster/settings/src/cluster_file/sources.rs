@@ -6,9 +6,12 @@ use local::exit::Usage;
 
 use super::conventions::Conventions;
 use super::flags::Flags;
+use super::parts::is_shared;
 use super::translation::{is_cluster, is_of_kind, source, translate};
 use crate::declaration::Declared;
+use crate::flags::name_and_value;
 use crate::kinds::{Input, OptionalInput};
+use crate::upstream::Part;
 use crate::{Key, Record, Role, Values, key, keys};
 
 const ARGUMENTS: [Key; 4] =
@@ -69,6 +72,8 @@ pub struct Resolved {
     pub(super) gates: findings::Gates,
     /// The settings that k3s's variables have given, which a service does not inherit.
     pub(super) of_variables: Values,
+    /// The flags that a source with precedence has given an empty value.
+    pub(super) unset: Vec<String>,
 }
 
 impl Resolved {
@@ -92,11 +97,17 @@ impl Resolved {
     }
 
     fn merge_below(&mut self, origin: &str, mut flags: Flags) -> Result<(), Usage> {
+        let unset_above = std::mem::take(&mut self.unset);
+        flags.unset.extend_from_slice(&unset_above);
         self.gates.append(origin, flags.take_gates());
+        self.unset.clone_from(&flags.unset);
         let outcome = flags.finish();
         let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
         self.warnings.extend(warnings.iter().map(|warning| format!("{origin}{warning}")));
         let above = std::mem::replace(&mut self.record.values, outcome.values);
+        for name in unset_above.iter().filter(|name| !is_shared(name)) {
+            self.record.values.take(Key::unchecked(name));
+        }
         self.record.values.yield_to(&above);
         self.record.values.append(above);
         Ok(())
@@ -144,7 +155,7 @@ pub(super) fn read_sources(
     read_config: &dyn Fn(&Path) -> Result<String, Usage>,
 ) -> Result<Resolved, Usage> {
     let mut resolved = merge_sources(role, given, directory, read_config)?;
-    // Only set-ups of k3s and kind count on a start with half an audit. All others are refused.
+    // The paths of k3s and kind need not suit this host. Elsewhere the record may have the other half, so the start warns.
     let is_k3s = role == Role::Server && resolved.record.values.has(key!("k3s-parts"));
     if is_k3s || resolved.conventions.is_some() {
         resolved.warnings.extend(super::drop_idle_audit(&mut resolved.record));
@@ -237,18 +248,19 @@ pub fn for_service(
                 && Path::new(file).is_file()
                 && base::textfile::read(Path::new(file)).is_ok_and(|text| !is_of_kind(&text))
     };
-    let kept = match keys!["config", "kubelet-config"]
-        .iter()
-        .filter_map(|name| given.get(*name))
-        .all(is_lasting)
-    {
-        true => {
-            let mut kept =
-                Resolved::expanding(role, given, &ARGUMENTS, &[], directory)?.record.values;
-            kept.overlay(resolved.of_variables.clone());
-            kept
-        }
-        false => resolved.record.values.clone().without_switched_off(),
-    };
+    let files = keys!["config", "kubelet-config"];
+    if files.iter().filter_map(|name| given.get(*name)).all(is_lasting) {
+        let mut kept =
+            Resolved::expanding(role, given.clone(), &ARGUMENTS, &[], directory)?.record.values;
+        // No setting stands for an empty flag, which has to win over the files at each start.
+        kept.append(given.with_items(|key, item| {
+            let (name, value) = name_and_value(item);
+            ARGUMENTS.contains(&key)
+                && Part::of_flag(key).is_some_and(|part| part.is_unset(name, value))
+        }));
+        kept.overlay(resolved.of_variables.clone());
+        return Ok((resolved, kept));
+    }
+    let kept = resolved.record.values.clone().without_switched_off();
     Ok((resolved, kept))
 }

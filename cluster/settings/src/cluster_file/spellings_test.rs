@@ -242,3 +242,25 @@ fn a_switch_overrides_its_opposite_and_its_dependants_in_a_file_and_a_record() -
     }
     Ok(())
 }
+
+#[test]
+fn a_unit_with_an_empty_flag_follows_its_file_in_all_else() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let root = directory.path();
+    let write = |pods: u32| {
+        let flags = json!({"allowed-unsafe-sysctls": "net.a", "max-pods": pods});
+        let file = json!({"apiVersion": super::API_VERSION, "kind": "Cluster", "flags": flags});
+        std::fs::write(root.join("file"), file.to_string())
+    };
+    for role in Role::WITH_DIRECTORY {
+        write(50)?;
+        let words = ["--config=file", "--kubelet-arg=allowed-unsafe-sysctls="].map(str::to_owned);
+        let (_, unit) = for_service(role, read(role, &words, root), root, |_| Ok(()))?;
+        write(60)?;
+        let restarted =
+            resolve(role, read(role, &unit.overriding_words(), root), root)?.record.values;
+        assert_eq!(restarted.get(crate::key!("max-pods")), Some("60"), "{role:?}");
+        assert!(!restarted.has(crate::key!("allowed-unsafe-sysctls")), "{role:?}");
+    }
+    Ok(())
+}

@@ -177,6 +177,10 @@ fn flags_of_parts_are_honoured_or_named() {
         ),
         ("up --kube-apiserver-arg profiling=false --kube-scheduler-arg v=2", "up"),
         ("up --kube-apiserver-arg runtime-config=api/alpha=false,batch/v1", "up"),
+        (
+            "agent --kubelet-arg eviction-soft= --kubelet-arg root-dir=/var/lib/kubelet",
+            "agent these settings have no effect here: --kubelet-arg root-dir",
+        ),
         ("up --kube-scheduler-arg config=s.yaml", "up --scheduler-config=DIR/s.yaml"),
         (
             "up --kube-controller-manager-arg bind-address=::",
@@ -204,6 +208,38 @@ fn flags_of_parts_are_honoured_or_named() {
     ] {
         assert_has(&outcome(&format!("up {line}"), ""), &["refused: ", part]);
     }
+}
+
+#[test]
+fn an_empty_flag_of_the_kubelet_wins_over_its_file() {
+    let file = "{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, allowedUnsafeSysctls: [net.a]}";
+    for source in ["--config", "--kubelet-config"] {
+        assert_has(&outcome(&format!("agent {source} DIR/f"), file), &["net.a"]);
+        let line = format!("agent {source} DIR/f --kubelet-arg allowed-unsafe-sysctls=");
+        assert_eq!(outcome(&line, file), "agent");
+    }
+}
+
+#[test]
+fn an_empty_flag_wins_over_the_file_of_the_cluster() {
+    let file = "{apiVersion: coracle.io/v1alpha1, kind: Cluster, kubelet: {args: {allowed-unsafe-sysctls: net.a}}}";
+    assert_has(&outcome("up --config DIR/f", file), &["net.a"]);
+    let found = outcome("up --config DIR/f --kubelet-arg allowed-unsafe-sysctls=", file);
+    assert!(found.starts_with("up") && !found.contains("net.a"), "{found}");
+}
+
+#[test]
+fn upstreams_stricter_defaults_become_settings() {
+    let file = "{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, authentication: {webhook: {enabled: false}}}";
+    for role in ["up", "server", "agent"] {
+        let found = outcome(&format!("{role} --kubelet-config DIR/f"), file);
+        assert_has(&found, &[" --authentication-token-webhook=false"]);
+    }
+    let line = "up --kube-apiserver-arg allow-privileged=False --kube-apiserver-arg enable-bootstrap-token-auth=0";
+    assert_has(
+        &outcome(line, ""),
+        &[" --allow-privileged=false --enable-bootstrap-token-auth=false"],
+    );
 }
 
 #[test]
@@ -250,7 +286,7 @@ nodes:
             "--tls-san=docker ",
             "--node-label=ready=true@2 ",
             "--node-taint=a=:NoSchedule@2 ",
-            "--publish=0.0.0.0:8080:80/udp@1 ",
+            "--publish=8080:80/udp@1 ",
             "--mount=DIR:/node:ro@1 ",
             "--node-label=ingress-ready=true@1 ",
             "--audit-policy-file=DIR/policy.yaml ",

@@ -41,6 +41,10 @@ pub struct CommonOptions {
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     #[setting(scope = EachNode, topic = Nodes)]
     pub allowed_unsafe_sysctls: Vec<kubelet_lite::pod::sysctl::Pattern>,
+    /// Accept bearer tokens at the kubelet's port; if false, it takes only client certificates [default: true]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[setting(scope = EachNode, topic = Nodes, protects_unless("true"))]
+    pub authentication_token_webhook: Option<bool>,
     /// Time for which a released local volume is kept for `coracle undo`, 0 for none
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = crate::flags::age_or_zero)]
     #[setting(scope = EachNode, topic = Nodes, ignored_in_tests)]

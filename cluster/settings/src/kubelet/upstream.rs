@@ -1,17 +1,22 @@
 //! Upstream's flags and configuration file, translated into the flags of this program.
 
 use std::ffi::OsString;
+#[cfg(feature = "node")]
 use std::path::PathBuf;
 
-#[cfg(feature = "node")]
-use clap::CommandFactory;
 use clap::error::ErrorKind;
+#[cfg(feature = "node")]
+use clap::{Args, CommandFactory};
 use findings::{Findings, Unread};
 use local::exit::Usage;
 
+#[cfg(feature = "node")]
 use super::config_file;
 #[cfg(feature = "node")]
-use super::options::Cli;
+use super::options::{Cli, Options};
+#[cfg(feature = "node")]
+use crate::flags::named_values;
+use crate::upstream::{CommandLine, Part, Settled};
 
 /// A line of [`kubernetes::KUBELET_SETTINGS`].
 pub struct Setting {
@@ -67,89 +72,57 @@ pub fn value_fault(parsed: Result<clap::ArgMatches, clap::Error>) -> Option<Stri
     Some(format!("{value}{}", advice.replace("\n  ", " ")))
 }
 
-/// Checks and drops the flags that this program lacks, and replaces `--config` by the file's settings.
-/// As upstream, a flag wins over the file. The warning goes to standard error: the log has not started yet.
+/// Drops the flags that this program lacks, and replaces `--config` by the file's settings.
+/// As upstream, a flag wins over the file.
+#[cfg(feature = "node")]
 pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
-    let (kept, warning) = settle(arguments)?;
-    if let Some(warning) = warning {
-        eprintln!("warning: {}", local::output::error_text(&warning));
-    }
-    Ok(kept)
+    settle(arguments).map(Settled::warn)
 }
 
-/// As [`translate`], for a command that reads `--config` itself. Also returns the warning.
-pub fn without_unread(words: &[String]) -> Result<(Vec<String>, Option<String>), Usage> {
-    let Sorted { kept, file, findings, .. } = sort(words.iter().map(OsString::from).collect())?;
-    let ignored = findings.finish().map_err(|refusals| Usage(refusals.to_string()))?;
-    let kept = kept.iter().map(|word| word.to_string_lossy().into_owned());
-    let file = file.map(|file| format!("--config={}", file.display()));
-    Ok((kept.chain(file).collect(), ignored.warning()))
+/// As [`translate`], for a command that reads `--config` itself. `options` adds its flags. Also returns the warnings.
+pub fn without_unread(
+    words: &[String],
+    options: fn(clap::Command) -> clap::Command,
+) -> Result<(Vec<String>, Vec<String>), Usage> {
+    let line =
+        CommandLine::read_with_unset(Part::Kubelet, words.iter().map(OsString::from).collect());
+    let Settled { words, warnings } = line.finish(options)?;
+    Ok((words.iter().map(|word| word.to_string_lossy().into_owned()).collect(), warnings))
 }
 
-/// A command line without the flags that this program lacks, and without `--config`.
-struct Sorted {
-    kept: Vec<OsString>,
-    file: Option<PathBuf>,
-    /// Names of the flags that win over the file.
-    given: Vec<String>,
-    findings: Findings,
+#[cfg(feature = "node")]
+fn settle(arguments: Vec<OsString>) -> Result<Settled, Usage> {
+    let given = overriding_names(&arguments);
+    let mut line = CommandLine::read(Part::Kubelet, arguments);
+    let Some(file) = line.take("config").map(PathBuf::from) else {
+        return line.finish(Options::augment_args);
+    };
+    let origin = format!("--config {}", file.display());
+    let document =
+        config_file::read(&file).map_err(|fault| Usage(format!("{origin}: {fault:#}")))?;
+    let read = config_file::arguments(&document, &file, &given, &mut line.findings);
+    let with_origin = |text: String| format!("{origin}: {text}");
+    let mut settled =
+        line.finish(Options::augment_args).map_err(|usage| Usage(with_origin(usage.0)))?;
+    settled.words.extend(read.into_iter().map(OsString::from));
+    settled.warnings = settled.warnings.into_iter().map(with_origin).collect();
+    Ok(settled)
 }
 
-fn sort(arguments: Vec<OsString>) -> Result<Sorted, Usage> {
-    let (mut kept, mut file, mut given) = (Vec::new(), None, Vec::new());
-    let mut findings = Findings::default();
-    let mut arguments = arguments.into_iter().peekable();
-    while let Some(argument) = arguments.next() {
-        let text = argument.to_string_lossy().into_owned();
-        let flag = text.strip_prefix("--").or(text.strip_prefix('-')).unwrap_or_default();
-        let (name, inline) =
-            flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
-        let mut value = || {
-            let next = || arguments.next_if(|next| !is_flag(&next.to_string_lossy()));
-            inline.map(OsString::from).or_else(next)
-        };
-        given.push(name.to_owned());
-        if name == "config" {
-            file = Some(PathBuf::from(value().ok_or(Usage("--config needs a file".to_owned()))?));
-        } else if name.ends_with("-arg") && inline.is_none() {
-            // Its value may look like a flag.
-            kept.push(argument);
-            kept.extend(arguments.next());
-        } else if let Some(setting) =
-            Setting::all().find(|one| one.flag == name && one.unread.is_some())
-        {
-            let value = value().unwrap_or("true".into());
-            setting.argument(&format!("--{name}"), &value.to_string_lossy(), &mut findings);
-        } else {
-            let runtime = inline.or(arguments.peek().and_then(|next| next.to_str()));
-            if name == "runtime" && matches!(runtime, Some("containers" | "hollow" | "simulated")) {
-                // kubeadm always writes one.
-                given.push("container-runtime-endpoint".to_owned());
-            }
-            kept.push(argument);
+/// The names of the flags that win over the file.
+#[cfg(feature = "node")]
+fn overriding_names(arguments: &[OsString]) -> Vec<String> {
+    let words: Vec<_> = arguments.iter().map(|word| word.to_string_lossy()).collect();
+    let flags = named_values(words.iter().map(|word| &**word));
+    let overridden = |(name, value): (String, String)| match (name.as_str(), value.as_str()) {
+        // kubeadm always writes an endpoint.
+        ("runtime", "containers" | "hollow" | "simulated") => {
+            "container-runtime-endpoint".to_owned()
         }
-    }
-    Ok(Sorted { kept, file, given, findings })
-}
-
-/// The arguments for clap, and the warning.
-fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), Usage> {
-    let Sorted { mut kept, file, given, mut findings } = sort(arguments)?;
-    let origin = file.as_ref().map(|file| format!("--config {}: ", file.display()));
-    let origin = origin.unwrap_or_default();
-    if let Some(file) = file {
-        let document =
-            config_file::read(&file).map_err(|fault| Usage(format!("{origin}{fault:#}")))?;
-        let read = config_file::arguments(&document, &file, &given, &mut findings);
-        kept.extend(read.into_iter().map(OsString::from));
-    }
-    let ignored = findings.finish().map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
-    Ok((kept, ignored.warning().map(|warning| format!("{origin}{warning}"))))
-}
-
-/// A negative number is a value, and so is standard input.
-fn is_flag(argument: &str) -> bool {
-    argument.starts_with('-') && argument != "-" && argument.parse::<i64>().is_err()
+        ("logging-format", _) => "log-format".to_owned(),
+        _ => name.replace('_', "-"),
+    };
+    flags.into_iter().map(overridden).collect()
 }
 
 #[cfg(test)]
@@ -163,7 +136,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("config.yaml");
         for (flags, content, wanted) in [
-            ("--v 2 --port 1", "port: 2\nmaxPods: 3", Ok("--port 1 --max-pods=3")),
+            ("--v 2 --port 1", "port: 2\nmaxPods: 3", Ok("--port=1 --max-pods=3")),
             ("", "syncFrequency: 0s\nmemorySwap: {}\nlogging: {verbosity: 0}", Ok("")),
             ("--runtime hollow", "containerRuntimeEndpoint: unix:///s", Ok("--runtime hollow")),
             (
@@ -195,7 +168,19 @@ mod tests {
             ),
             ("", "tlsCipherSuites: [TLS_AES_128_GCM_SHA256, TLS_X]", Err("value 'TLS_X'")),
             ("", "readOnlyPort: 10255", Err("readOnlyPort: there is no port")),
-            ("--anonymous-auth", "", Err("--anonymous-auth: every client")),
+            ("--anonymous-auth --read-only-port 10255", "", Ok("")),
+            (
+                "--pod-manifest-path= --anonymous-auth false --node-ip=::",
+                "staticPodPath: pods",
+                Ok("--node-ip=::"),
+            ),
+            (
+                "",
+                "authentication: {webhook: {enabled: false}}",
+                Ok("--authentication-token-webhook=false"),
+            ),
+            ("--eviction-hard=", "", Err("does not turn eviction off")),
+            ("--enable-server=false", "readOnlyPort: 1", Err("2 settings")),
             ("", "authorization: {mode: AlwaysAllow}", Err("leave it out, or use Webhook")),
             ("", "clusterDNS: [10.0.0.1, 10.0.0.2]", Err("keep the first")),
             ("", "maxPod: 1", Err("maxPod: unknown field; write maxPods")),
@@ -222,7 +207,8 @@ mod tests {
     fn outcome(content: &str) -> Result<(Vec<OsString>, Option<String>), Usage> {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(file.path(), format!("{HEAD}{content}")).expect("written");
-        settle(vec!["--config".into(), file.path().into()])
+        let Settled { words, mut warnings } = settle(vec!["--config".into(), file.path().into()])?;
+        Ok((words, warnings.pop()))
     }
 
     #[test]
@@ -245,7 +231,8 @@ mod tests {
              evictionHard: {imagefs.available: 15%, nodefs.available: 10%}",
         )
         .expect("accepted");
-        assert_eq!(words, ["--eviction-hard=imagefs.available<15%,nodefs.available<10%"]);
+        let thresholds = "--eviction-hard=imagefs.available<15%,nodefs.available<10%";
+        assert_eq!(words, ["--authentication-token-webhook=true", thresholds]);
         assert_eq!(warning, None);
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::Violation;
+use crate::resource::CONTAINER_LISTS;
 use objects::fields::{at, items, text};
 
 pub(super) struct Subject<'a> {
@@ -23,8 +24,7 @@ pub(super) struct Setters {
 impl<'a> Subject<'a> {
     pub fn new(pod: &'a Value) -> Self {
         let spec = &pod["spec"];
-        let lists = ["initContainers", "containers", "ephemeralContainers"];
-        let containers = lists.into_iter().flat_map(|list| items(spec, list)).collect();
+        let containers = CONTAINER_LISTS.into_iter().flat_map(|list| items(spec, list)).collect();
         Self { pod, spec, containers }
     }
 

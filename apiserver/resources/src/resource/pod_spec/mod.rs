@@ -40,6 +40,7 @@ pub use app_armor::adopt_app_armor_annotations;
 pub(super) use containers::validate_image;
 pub(super) use defaults::{default_pod, default_spec, default_template};
 pub(super) use network_volumes::validate as validate_network_volume;
+pub use paths::CONTAINER_LISTS;
 pub(super) use pod_resources::default_pod_requests;
 pub(super) use requirements::container_name as validate_resource_name;
 pub(super) use scheduling::{validate_node_terms, validate_tolerations};

@@ -7,8 +7,7 @@ use objects::fields::items;
 /// Containers that a pod starts with.
 pub(super) const POD_LISTS: [&str; 2] = ["containers", "initContainers"];
 /// All lists of containers, in upstream's order.
-pub(super) const CONTAINER_LISTS: [&str; 3] =
-    ["initContainers", "containers", "ephemeralContainers"];
+pub const CONTAINER_LISTS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
 /// A path like `spec.containers[0]`.
 pub(super) fn indexed(path: &str, list: &str, index: usize) -> String {

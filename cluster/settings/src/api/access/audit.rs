@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::Context;
 use apiserver::access::{Audit, LogFile, Rotation};
-use local::exit::Usage;
 
 use crate::declaration::Declared;
 use crate::kinds::{Input, Output};
@@ -50,21 +49,22 @@ impl AuditOptions {
         &self.audit_log_path.get_or_insert(Output(path)).0
     }
 
-    pub fn check(&self) -> Result<(), Usage> {
+    /// The warning about an audit with only a policy, or only a destination.
+    pub fn note(&self) -> Option<String> {
         let is_sent = self.audit_log_path.is_some() || self.audit_webhook_config_file.is_some();
         if self.is_hardened || is_sent == self.audit_policy_file.is_some() {
-            return Ok(());
+            return None;
         }
-        Err(Usage(String::from(if is_sent {
-            "--audit-log-path and --audit-webhook-config-file need --audit-policy-file"
+        let lack = if is_sent {
+            "--audit-log-path and --audit-webhook-config-file have no effect without --audit-policy-file"
         } else {
-            "--audit-policy-file needs --audit-log-path or --audit-webhook-config-file"
-        })))
+            "--audit-policy-file has no effect without --audit-log-path or --audit-webhook-config-file"
+        };
+        Some(format!("no request is audited, as in Kubernetes: {lack}"))
     }
 
     pub fn open(&self) -> anyhow::Result<Option<Audit>> {
-        self.check()?;
-        if self.audit_policy_file.is_none() && !self.is_hardened {
+        if self.note().is_some() || self.audit_policy_file.is_none() && !self.is_hardened {
             return Ok(None);
         }
         let rotation = Rotation {

@@ -34,6 +34,10 @@ pub struct AuthenticationOptions {
     #[arg(num_args = 0..=1, default_missing_value = "true")]
     #[setting(protects_unless("true"))]
     anonymous_auth: Option<bool>,
+    /// Accept bootstrap tokens; if false, no agent or further node can join [default: true]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[setting(protects_unless("true"))]
+    enable_bootstrap_token_auth: Option<bool>,
     /// Kubeconfig of a webhook that reviews unknown tokens
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     authentication_token_webhook_config_file: Option<Input>,
@@ -155,12 +159,17 @@ impl AuthenticationOptions {
         let token_file = self.token_auth_file.as_deref().map(TokenFile::read);
         Ok(Authentication {
             token_file: token_file.transpose().context("--token-auth-file")?,
+            refuses_bootstrap_tokens: self.refuses_bootstrap_tokens(),
             webhook: self.webhook()?,
             issuer: self.issuer(&Moved::default()),
             providers,
             anonymous,
             ..Authentication::default()
         })
+    }
+
+    pub(super) fn refuses_bootstrap_tokens(&self) -> bool {
+        self.enable_bootstrap_token_auth == Some(false)
     }
 
     fn webhook(&self) -> anyhow::Result<Option<TokenWebhook>> {

@@ -130,6 +130,10 @@ impl AccessOptions {
         Ok(access)
     }
 
+    pub fn refuses_bootstrap_tokens(&self) -> bool {
+        self.authentication.refuses_bootstrap_tokens()
+    }
+
     pub fn issuer(&self, moved: &Moved) -> apiserver::access::Issuer {
         self.authentication.issuer(moved)
     }

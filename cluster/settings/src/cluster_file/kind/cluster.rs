@@ -216,9 +216,10 @@ impl PortMapping {
     fn translate(&self, field: &str, number: usize, flags: &mut Flags) {
         let Self { container_port, host_port, listen_address, protocol } = self;
         let address = match listen_address.as_deref() {
-            None | Some("") => "0.0.0.0".to_owned(),
-            Some(address) if address.contains(':') => format!("[{address}]"),
-            Some(address) => address.to_owned(),
+            // Unlike in kind, the port then follows the cluster's address.
+            None | Some("") => None,
+            Some(address) if address.contains(':') => Some(format!("[{address}]")),
+            Some(address) => Some(address.to_owned()),
         };
         let protocol = protocol.as_deref().filter(|name| !name.is_empty()).unwrap_or("tcp");
         let protocol = protocol.to_ascii_lowercase();
