@@ -58,21 +58,16 @@ pub fn run(mut arguments: Vec<OsString>) -> ExitCode {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal)),
     };
-    if name == "kube-apiserver" {
-        return run_apiserver(arguments);
-    }
-    let arguments = match settings::component_flags::translate(&name, arguments) {
+    let mut arguments = match alone::flags::translate(&name, arguments) {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
-    let arguments = match arguments.get(1).and_then(|command| command.to_str()) {
-        Some("ctl") => reorder_ctl_flags(arguments),
-        Some("apiserver") => match settings::api::upstream::translate(arguments) {
-            Ok(arguments) => arguments,
-            Err(refusal) => return exit::of_result(Err(refusal.into())),
-        },
-        _ => arguments,
-    };
+    if name == "kube-apiserver" {
+        return run_apiserver(&arguments);
+    }
+    if arguments.get(1).is_some_and(|command| command == "ctl") {
+        arguments = reorder_ctl_flags(arguments);
+    }
     let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
         Err(error) => {
@@ -131,12 +126,8 @@ fn dispatch(cli: Cli) -> ExitCode {
     exit::of_result(result)
 }
 
-fn run_apiserver(arguments: Vec<OsString>) -> ExitCode {
-    let arguments = match settings::api::upstream::translate(arguments) {
-        Ok(arguments) => arguments,
-        Err(refusal) => return exit::of_result(Err(refusal.into())),
-    };
-    match settings::switches::parse::<settings::api::alone::Cli>(&arguments) {
+fn run_apiserver(arguments: &[OsString]) -> ExitCode {
+    match settings::switches::parse::<settings::api::alone::Cli>(arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
             exit::of_result(apiserver::run(&cli.options))

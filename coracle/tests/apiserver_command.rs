@@ -110,6 +110,36 @@ fn the_api_is_served_on_the_store_alone() {
 
 #[test]
 #[ignore = "needs kubectl"]
+fn privileged_pods_and_bootstrap_tokens_are_refused_only_on_request() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let ports = free_ports::<2>();
+    let url = format!("http://127.0.0.1:{}", ports[0]);
+    let _member = start_single_member(store(), &directory.path().join("etcd"), ports);
+    let secret = "create secret generic bootstrap-token-abcdef --namespace=kube-system \
+        --type=bootstrap.kubernetes.io/token --from-literal=token-id=abcdef \
+        --from-literal=token-secret=0123456789abcdef --from-literal=usage-bootstrap-authentication=true";
+    let review = r#"{"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview",
+        "spec": {"token": "abcdef.0123456789abcdef"}}"#;
+    for is_allowed in [true, false] {
+        let flags = [
+            "--disable-admission-plugins=ServiceAccount".to_owned(),
+            format!("--etcd-prefix=/{is_allowed}"),
+            format!("--allow-privileged={is_allowed}"),
+            format!("--enable-bootstrap-token-auth={is_allowed}"),
+        ];
+        let api = Api::start(directory.path(), &url, &flags.each_ref().map(String::as_str));
+        let created = api.ask(&["run", "p", "--image=i", "--privileged"]);
+        assert_eq!(created.succeeded(), is_allowed, "{created:?}");
+        assert_eq!(created.stderr.contains("disallowed by cluster policy"), !is_allowed);
+
+        api.ask(&secret.split_whitespace().collect::<Vec<_>>()).ok();
+        let answer = run(&mut api.kubectl(&["create", "-o", "json", "-f", "-"]), review).ok();
+        assert_eq!(answer.contains("system:bootstrap:abcdef"), is_allowed, "{answer}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
 fn a_member_without_a_quorum_is_left_for_another() {
     let directory = tempfile::tempdir().expect("a temporary directory can be made");
     let ports = [free_ports::<2>(), free_ports(), free_ports()];
@@ -143,8 +173,8 @@ fn what_cannot_be_honoured_is_refused_by_name() {
     let etcd = "--etcd-servers=http://127.0.0.1:1";
     for (arguments, part) in [
         (&[][..], "--etcd-servers is needed"),
-        (&[etcd, "--tracing-config-file=a"], "--tracing-config-file is not supported"),
-        (&[etcd, "--watch-cache=false"], "--watch-cache=false is not supported"),
+        (&[etcd, "--tracing-config-file=a"], "--tracing-config-file: there are no traces"),
+        (&[etcd, "--storage-backend=etcd2", "--tls-sni-cert-key=a,b"], "2 settings are refused"),
         (&[etcd, "--sideways"], "--sideways"),
     ] {
         let mut program = kube_apiserver(directory.path());

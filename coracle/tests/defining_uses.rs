@@ -79,6 +79,12 @@ fn a_snapshot_restores_to_a_second_cluster() {
     let mut restore = coracle();
     restore.args(["ctl", "snapshot", "restore"]).arg(&snapshot).arg("--data-dir").arg(&restored);
     run(&mut restore, "").ok();
+    // A standalone member would leave the files in a layout that `up` refuses.
+    let mut member = coracle();
+    member.args(["store", "--data-dir"]).arg(restored.join("store"));
+    member
+        .args(["--listen-client-urls=http://127.0.0.1:0", "--listen-peer-urls=http://127.0.0.1:0"]);
+    assert!(run(&mut member, "").err().contains("restored for `coracle up"));
     let second = Up::hollow().start_in(&restored);
     let copy = api(&second);
     assert_eq!(uid(&copy), created);

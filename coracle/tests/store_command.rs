@@ -528,3 +528,44 @@ fn a_store_is_created_anew_in_place_one_member_at_a_time() {
         assert_eq!(members.ctl(index, "get key") + &members.ctl(index, "alarm list"), "");
     }
 }
+
+#[test]
+fn an_empty_cluster_of_two_members_without_their_disks_displaces_no_store() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let members = crate::member::three::Members::on_free_ports();
+    let start = |index| members.start(index, directory.path(), "a");
+    let running = [0, 1, 2].map(start);
+    (0..3).for_each(|index| drop(members.ctl(index, "put key kept")));
+    for mut member in running {
+        member.end(Signal::SIGTERM);
+    }
+
+    let without_disks =
+        [1, 2].map(|index| members.start(index, &directory.path().join("root"), "a"));
+    members.ctl(1, "put key stray");
+    let mut refused = start(0);
+    assert!(!refused.wait().success() && refused.whole_log().contains("another history"));
+    drop(without_disks);
+
+    let _running = [0, 1, 2].map(start);
+    assert_eq!(members.ctl(0, "get key"), "key\nkept\n");
+}
+
+#[test]
+fn a_member_whose_disk_was_away_for_one_start_serves_again_without_a_command() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let members = crate::member::three::Members::on_free_ports();
+    let mut running = [0, 1, 2].map(|index| members.start(index, directory.path(), "a"));
+    members.ctl(2, "put key early");
+    running[2].end(Signal::SIGTERM);
+
+    let mut without_disk = members.command(2, &directory.path().join("root"), "a");
+    without_disk.arg("--initial-cluster-state=existing");
+    running[2] = Process::start(without_disk);
+    members.ctl(2, "put key late");
+    running[2].end(Signal::SIGTERM);
+
+    running[2] = members.start(2, directory.path(), "a");
+    assert_eq!(members.ctl(2, "get key"), "key\nlate\n");
+    assert!(directory.path().join("a-2/member/coracle/set-aside-1/member.json").exists());
+}

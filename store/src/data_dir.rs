@@ -16,6 +16,7 @@
 //!  sled/summary   left by a clean stop for the next start; earlier releases remove it
 //!  restoring/     a restore in progress, or an interrupted one
 //!  damaged-N/     the files that a salvage has replaced; never read
+//!  set-aside-N/   a former member's [store](crate::set_aside); never read
 //! ```
 
 use std::fs::{DirEntry, File, OpenOptions};
@@ -36,12 +37,14 @@ use crate::values::Values;
 const FORMAT: u32 = 1;
 const LOCK: &str = "LOCK";
 const MEMBER: &str = "member.json";
-const WAL: &str = "wal";
+pub(crate) const WAL: &str = "wal";
 const WAL_MARK: &str = "wal.synced";
 const SNAPSHOTS: &str = "snap";
 const SLED: &str = "sled";
 const DIRECTORIES: &str = "directories.json";
-const RESERVE: [&str; 2] = ["reserve.0", "reserve.1"];
+pub(crate) const RESERVE: [&str; 2] = ["reserve.0", "reserve.1"];
+/// What belongs to one member besides its log. The identity is first, so that nobody opens a part of the rest.
+pub(crate) const HISTORY_FILES: [&str; 5] = [MEMBER, DIRECTORIES, WAL_MARK, SNAPSHOTS, SLED];
 const ETCD_GUARD: &str = "member";
 /// Content of the file, for people who open it.
 const ETCD_GUARD_TEXT: &str = "\
@@ -54,7 +57,7 @@ pub(crate) const RESTORING: &str = "restoring";
 
 /// Names that a data directory may contain before `member.json` is written. `fixtures` holds
 /// self-signed certificates.
-pub(crate) const INITIAL_FILES: [&str; 4] = [LOCK, "member.json.tmp", WAL, "fixtures"];
+const INITIAL_FILES: [&str; 4] = [LOCK, "member.json.tmp", WAL, "fixtures"];
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -105,7 +108,7 @@ impl DataDir {
     ) -> Result<Self, OpenError> {
         std::fs::create_dir_all(path).map_err(io_error("create directory", path))?;
         refuse_foreign(path)?;
-        // A script that restores etcd has put it there. A link in place of the identity file leads into it.
+        // A script that restores etcd has put it there. A cluster's store may have the links of 0.3.0 into it.
         if path.join(ETCD_GUARD).is_dir() && !path.join(MEMBER).is_symlink() {
             return Err(OpenError::MemberFolder { path: path.join(ETCD_GUARD) });
         }
@@ -276,6 +279,12 @@ pub fn member_in(path: &Path) -> PathBuf {
     path.join(MEMBER)
 }
 
+/// The identity in the data directory `path`, unless that is missing or damaged.
+pub(crate) fn identity_in(path: &Path) -> Option<Identity> {
+    let file = member_in(path);
+    parse(&file, &std::fs::read(&file).ok()?).ok()
+}
+
 /// Makes `path`, which holds a restored snapshot, a member's directory.
 pub fn write_member(path: &Path, identity: Identity) -> Result<(), OpenError> {
     write_member_on(&OsDisk, path, identity)
@@ -396,7 +405,7 @@ fn refuse_foreign(path: &Path) -> Result<(), OpenError> {
     for entry in entries(path).map_err(io_error("read directory", path))? {
         let entry = entry.map_err(io_error("read directory", path))?;
         let name = entry.file_name();
-        if name == MEMBER {
+        if name == MEMBER || name == crate::set_aside::NOTE {
             return Ok(());
         }
         unfinished |= name == RESTORING;
@@ -466,7 +475,7 @@ pub fn lock_exclusively(file: &File) -> io::Result<bool> {
     Ok(false)
 }
 
-pub fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OpenError {
+pub fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OpenError + use<> {
     let path = path.to_owned();
     move |source| OpenError::Io { action, path, source }
 }

@@ -213,9 +213,8 @@ impl Embedded {
             *self.failed.borrow(),
             Some(Failure::Forgotten(_) | Failure::Outsider | Failure::Removed)
         );
-        let is_empty = self.is_blank() && self.log.purged_index().is_none();
         if is_refused
-            && is_empty
+            && self.is_empty()
             && let Err(error) = disk.dir.clear()
         {
             tracing::warn!(%error, "empty {} before the next start", disk.dir.path().display());

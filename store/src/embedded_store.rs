@@ -31,7 +31,7 @@ impl Embedded {
         serializable: bool,
     ) -> Result<(Arc<State>, Header), Error> {
         if serializable {
-            self.check_running()?;
+            self.check_local_state().await?;
         } else {
             self.linearize().await?;
         }
@@ -107,7 +107,7 @@ impl Store for Embedded {
     }
 
     async fn watch(&self, request: WatchRequest) -> Result<Watcher, Error> {
-        self.check_running()?;
+        self.check_local_state().await?;
         if request.range.key.is_empty() {
             return Err(Error::EmptyKey);
         }

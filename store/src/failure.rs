@@ -7,7 +7,11 @@ use crate::types::Damaged;
 /// Why a member has failed for good.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
-    #[error("{}", REMOVED)]
+    /// The text begins with etcd's.
+    #[error(
+        "{}; to use it again, add its peer URLs with `member add` and start it, which sets its store aside",
+        REMOVED
+    )]
     Removed,
     /// The others know this member, and its data directory is empty. The text ends with etcd's.
     #[error(
@@ -15,11 +19,9 @@ pub enum Failure {
          and it rejoins under a new ID: member {0:x} has already been bootstrapped"
     )]
     Forgotten(u64),
-    /// The members at its peers' addresses have a quorum with another history.
+    /// Members with another history have a quorum, or a leader that calls this only voter.
     #[error(
-        "the other members have another history than this data directory: they or it were restored, or created anew. \
-         To join them, move the directory aside and start with an empty one (with --initial-cluster-state existing); \
-         to keep this data instead, stop them and start this member with --force-new-cluster"
+        "the other members have another history than this data directory: they or it were restored, or created anew"
     )]
     Outsider,
     /// The check at its start found another hash than these members have.

@@ -31,6 +31,7 @@ mod repair;
 mod reply;
 pub mod salvage;
 pub mod server;
+pub mod set_aside;
 #[cfg(feature = "simulation")]
 pub mod simulation;
 pub mod snapshot;

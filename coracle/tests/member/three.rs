@@ -1,6 +1,7 @@
 //! A store of three members on loopback, with plain HTTP.
 
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::Value;
 use tests::{Process, coracle, free_ports, run, until};
@@ -17,8 +18,12 @@ impl Members {
         format!("http://127.0.0.1:{}", self.0[index])
     }
 
-    /// The data directory and the token are those of the store `name`.
     pub fn start(&self, index: usize, directory: &Path, name: &str) -> Process {
+        Process::start(self.command(index, directory, name))
+    }
+
+    /// The data directory and the token are those of the store `name`.
+    pub fn command(&self, index: usize, directory: &Path, name: &str) -> Command {
         let peers: Vec<String> =
             (0..3).map(|one| format!("m{one}={}", self.url(one + 3))).collect();
         let mut command = super::store();
@@ -27,7 +32,7 @@ impl Members {
         command.args(["--listen-peer-urls", &self.url(index + 3)]);
         command.arg("--data-dir").arg(directory.join(format!("{name}-{index}")));
         command.args(["--initial-cluster-token", name]);
-        Process::start(command)
+        command
     }
 
     /// Repeats a command of `ctl` at one member until it succeeds.

@@ -78,6 +78,11 @@ impl Hosts {
         self.host(name).join("store")
     }
 
+    /// Makes `program` the one that all hosts find as `name`.
+    pub fn install(&self, name: &str, program: &Path) {
+        std::os::unix::fs::symlink(program, self.directory.path().join(name)).expect("a link");
+    }
+
     /// Deletes a host's data.
     pub fn wipe(&self, name: char) {
         std::fs::remove_dir_all(self.data(name)).expect("it was there");

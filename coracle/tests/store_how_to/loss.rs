@@ -106,6 +106,22 @@ async fn a_member_that_has_lost_its_disk_rejoins_without_a_command() {
     assert_eq!(hosts.run_ok('c', "coracle ctl member list").lines().count(), 3);
 }
 
+#[test]
+fn a_store_that_was_set_aside_is_read_and_saved() {
+    let hosts = Hosts::new();
+    let mut members = hosts.start_all(&NAMES, &document::first_start());
+    hosts.run_ok('a', &format!("coracle ctl put KEY kept --endpoints {}", hosts.endpoint('a')));
+    members[0].end(nix::sys::signal::Signal::SIGTERM);
+    let files = store::MemberFolder::new(&hosts.data('a')).store();
+    store::set_aside::move_store(&files).expect("it is stopped");
+
+    let command = |start: &str| document::command("An old directory returns", start);
+    hosts.run_ok('a', &command("cp"));
+    let _copy = hosts.start_all(&['a'], &command("coracle store"));
+    assert_eq!(hosts.run_ok('a', &command("coracle ctl get")), "KEY\nkept\n");
+    hosts.run_ok('a', &command("coracle ctl snapshot save"));
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_last_member_gives_a_snapshot() {
     let hosts = Hosts::new();

@@ -81,6 +81,27 @@ impl Finder<'_> {
         Ok(Some(found))
     }
 
+    /// The cluster of the environment, if it runs and one of `--endpoints` is its own.
+    pub fn owner_of_endpoints(&self, global: &Global) -> Option<Found> {
+        let bare = |endpoint: &str| {
+            endpoint.trim().trim_start_matches("https://").replace("localhost:", "127.0.0.1:")
+        };
+        // Whatever is wrong with the variable does not concern another store.
+        let found = self.named(global).ok()??;
+        let own = bare(&found.endpoint);
+        global.endpoints.iter().any(|endpoint| bare(endpoint) == own).then_some(found)
+    }
+
+    /// The cluster that lends its certificates for `--endpoints`. That of the environment need not run, since the
+    /// endpoints may be another store's.
+    pub fn for_certificates(&self, global: &Global) -> anyhow::Result<Option<Found>> {
+        match self.clusters.named(None, None)? {
+            Some(choice) if choice.stopped.is_none() => self.take(&choice, global),
+            Some(_) => Ok(None),
+            None => self.unnamed(global),
+        }
+    }
+
     /// Looks beside `$KUBECONFIG`, then by the binary's rule, then for any other running cluster of this
     /// user. A choice between several others is an error.
     pub fn unnamed(&self, global: &Global) -> anyhow::Result<Option<Found>> {

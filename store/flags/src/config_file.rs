@@ -25,8 +25,6 @@ pub enum FileError {
     Unreadable(String),
     #[error("{path} is not a YAML map of settings: {reason}")]
     Yaml { path: String, reason: String },
-    #[error("unknown key {key:?} ({path}, line {line}): check its spelling and its indentation")]
-    Unknown { path: String, key: String, line: u64 },
     #[error("invalid value for {key} ({path}, line {line}): {expected} is expected")]
     Shape { path: String, key: String, line: u64, expected: &'static str },
 }
@@ -68,27 +66,6 @@ const BLOCKS: [(&str, &[(&str, &str)]); 3] = [
     ("socket-options", &SOCKET_BLOCK),
 ];
 
-/// Keys of etcd 3.0 to 3.6 that have no flag here. etcd 3.7 ignores them.
-const OBSOLETE: &[&str] = &[
-    "proxy",
-    "proxy-failure-wait",
-    "proxy-refresh-interval",
-    "proxy-dial-timeout",
-    "proxy-write-timeout",
-    "proxy-read-timeout",
-    "enable-v2",
-    "rpc-max-size",
-    "debug",
-    "log-output",
-    "log-package-levels",
-    "next-cluster-version-compatible",
-    "experimental-backend-bbolt-freelist-type",
-    "experimental-enable-v2v3",
-    "experimental-snapshot-catch-up-entries",
-    "client-transport-security.ca-file",
-    "peer-transport-security.ca-file",
-];
-
 /// Settings of a file, and its keys that are refused or have no effect.
 #[derive(Debug, Default)]
 pub struct Contents {
@@ -108,6 +85,12 @@ pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
         let name = key.to_ascii_lowercase();
         if let Some((_, keys)) = BLOCKS.iter().find(|(block, _)| *block == name) {
             contents.read_block(path, &key, keys, node);
+        } else if name == "discovery-config" {
+            // etcd knows this key. Without it, each member would start a cluster of its own.
+            if !node.value.is_empty() {
+                let field = format!("{key} ({path}, line {})", node.line);
+                contents.findings.refuse(field, flags::NO_DISCOVERY);
+            }
         } else {
             let flag =
                 flags::find(&name).filter(|flag| !["config-file", "version"].contains(&flag.name));
@@ -138,14 +121,11 @@ impl Contents {
 
     fn add(&mut self, path: &str, flag: Option<&'static Flag>, key: String, node: Located) {
         let line = node.line;
-        let read = match flag {
-            Some(flag) => entry(path, flag, key, line, node.value),
-            None if OBSOLETE.contains(&key.to_ascii_lowercase().as_str()) => {
-                self.findings.ignore(format!("{key} ({path}, line {line})"));
-                return;
-            }
-            None => Err(FileError::Unknown { path: path.to_owned(), key, line }),
+        // etcd skips a key that it does not know, so files in use have misplaced ones, and those of older releases.
+        let Some(flag) = flag else {
+            return self.findings.ignore(format!("the unknown key {key} ({path}, line {line})"));
         };
+        let read = entry(path, flag, key, line, node.value);
         self.entries.extend(self.findings.check("", read).flatten());
     }
 }
@@ -196,6 +176,15 @@ fn parse(text: &str) -> Result<BTreeMap<String, Located>, YamlError> {
 }
 
 impl Node {
+    fn is_empty(&self) -> bool {
+        match self {
+            Self::Null => true,
+            Self::Scalar(text) => text.is_empty(),
+            Self::List(items) => items.is_empty(),
+            Self::Map(map) => map.values().all(|child| child.value.is_empty()),
+        }
+    }
+
     fn from_yaml(node: &YamlNode, document: &str) -> Result<Self, YamlError> {
         Ok(match &node.value {
             Yaml::Null => Self::Null,
@@ -265,10 +254,10 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_key_gets_a_warning() {
+    fn an_unknown_key_gets_a_warning() {
         let text = "debug: false\nLog-Output: default\nlog-package-levels:\n\
                     client-transport-security:\n  ca-file: a\n\
-                    peer-transport-security:\n  ca-file:\n";
+                    peer-transport-security:\n  peer-client-cert-auth: true\nnomen: {a: b}\n";
         let contents = read("x", text).expect("valid");
         assert!(contents.entries.is_empty());
         let warning = contents.findings.finish().expect("accepted").warning().expect("a warning");
@@ -277,7 +266,8 @@ mod tests {
             "Log-Output (x, line 2)",
             "log-package-levels",
             "client-transport-security.ca-file (x, line 5)",
-            "peer-transport-security.ca-file",
+            "unknown key peer-transport-security.peer-client-cert-auth",
+            "nomen",
         ] {
             assert!(warning.contains(key), "{key} in {warning}");
         }
@@ -286,14 +276,10 @@ mod tests {
     #[test]
     fn what_is_wrong_has_a_line() {
         for (text, told) in [
-            ("name: a\nnomen: b\n", "unknown key \"nomen\" (x, line 2)"),
-            (
-                "\nclient-transport-security:\n  cert: b\n",
-                "unknown key \"client-transport-security.cert\" (x, line 3)",
-            ),
             ("name:\n  deep: 1\n", "(x, line 2): a value or a list is expected"),
             ("peer-transport-security: 1\n", "(x, line 1): a map is expected"),
-            ("nomen: a\nsocket-options: {reuse: b}\nName: c", "2 settings are refused"),
+            ("data-dir: {a: b}\nsocket-options: 1\nName: c", "2 settings are refused"),
+            ("discovery-config: {discovery-token: a}", "(x, line 1): discovery is not supported"),
             ("name: [", "not a YAML map"),
         ] {
             let error = match read("x", text) {

@@ -60,7 +60,8 @@ const fn retired(name: &'static str) -> Flag {
 }
 
 const NO_BBOLT: &str = "there is no bbolt file to tune";
-const NO_DISCOVERY: &str = "discovery is not supported; list the members with --initial-cluster";
+pub(crate) const NO_DISCOVERY: &str =
+    "discovery is not supported; list the members with --initial-cluster";
 const NO_HOST_CHECK: &str =
     "the Host header is not checked; use https, or listen on loopback or a Unix socket";
 const NO_ROTATION: &str = "log files are not rotated; use logrotate with copytruncate";

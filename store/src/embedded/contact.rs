@@ -6,12 +6,16 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::raft::types::Vote;
+
 /// Time of the last accepted append, and ends of append streams.
 #[derive(Debug, Default)]
 pub(crate) struct Contact {
     last_append: Mutex<Option<(u64, Instant)>>,
     /// The member whose append stream ended last. Running leaders also end streams now and then.
     ended: watch::Sender<Option<u64>>,
+    /// The vote of the last leader that has shown another history.
+    refused: Mutex<Option<Vote>>,
 }
 
 /// Guard of an append stream: reports its end when dropped.
@@ -34,6 +38,15 @@ impl Contact {
     pub(super) fn last_append(&self, leader: u64) -> Option<Instant> {
         let last_append = *self.last_append.lock().expect("no code panics while it holds this");
         last_append.filter(|(from, _)| *from == leader).map(|(_, at)| at)
+    }
+
+    /// Refuses the leader of `vote` from now on. Returns false if it was refused already.
+    pub fn refuse(&self, vote: Vote) -> bool {
+        self.refused.lock().expect("no code panics while it holds this").replace(vote) != Some(vote)
+    }
+
+    pub fn is_refused(&self, vote: &Vote) -> bool {
+        *self.refused.lock().expect("no code panics while it holds this") == Some(*vote)
     }
 
     /// Notifications of ended append streams.

@@ -38,7 +38,7 @@ use crate::snapshot::SnapshotDir;
 use crate::start;
 use crate::summary::{self, Summary};
 use crate::values::{DiskRoom, Values};
-use crate::{salvage, wal, work};
+use crate::{salvage, set_aside, wal, work};
 
 /// Timeout of recovery when a store is opened.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -65,10 +65,11 @@ impl Embedded {
 
     /// Like [`Embedded::open`], over another network. Without the box, each caller's crate would compile all of Raft.
     pub(crate) fn open_over(
-        config: Config,
+        mut config: Config,
         network: Arc<dyn Network>,
     ) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
         Box::pin(async move {
+            set_aside::resume(&mut config)?;
             let opened = Self::assemble(config.clone(), Arc::clone(&network)).await;
             match (opened, config.data_dir.clone()) {
                 // The simulation damages no such file, so there a salvage would hide a bug.
@@ -113,12 +114,6 @@ impl Embedded {
             Some(disk) => Directories::open(Arc::clone(&config.disk), disk.dir.directories())?,
             None => Directories::in_memory(),
         };
-        if directories.is_claimed() {
-            if !config.cluster.force_new {
-                return Err(OpenError::Refused(Failure::Outsider));
-            }
-            directories.reset().await.map_err(raft_failed)?;
-        }
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
         let values = disk.as_ref().map_or_else(Values::default, |disk| {
@@ -136,7 +131,7 @@ impl Embedded {
                 let home = disk.snapshots.clone();
                 let start = start::prepare(disk, &log, &published, config.write_behind, summary)?;
                 if config.cluster.force_new {
-                    force_new(&log, start.as_ref(), identity, &config).await?;
+                    force_new(&log, &directories, start.as_ref(), identity, &config).await?;
                 } else {
                     refuse_lost_log(disk, &log, start.as_ref())?;
                 }
@@ -194,6 +189,7 @@ impl Embedded {
         }
         if alone {
             store.publish().await.map_err(raft_failed)?;
+            set_aside::forget_place(&store.config);
             store.ready.send_replace(true);
         } else {
             store.start_publishing();
@@ -263,14 +259,21 @@ fn refuse_lost_log(disk: &OnDisk, log: &LogStore, start: Option<&Start>) -> Resu
 
 async fn force_new(
     log: &LogStore,
+    directories: &Directories,
     start: Option<&Start>,
     identity: Identity,
     config: &Config,
 ) -> Result<(), OpenError> {
     let applied = start.map(|start| start.applied.clone()).unwrap_or_default();
     let me = identity.member_id;
-    let forced =
-        membership::keep_only(log, applied.last_log_id, &applied.last_membership, me, config);
+    let forced = membership::keep_only(
+        log,
+        directories,
+        applied.last_log_id,
+        &applied.last_membership,
+        me,
+        config,
+    );
     forced.await.map(drop).map_err(raft_failed)
 }
 
@@ -287,7 +290,7 @@ async fn start_raft(
         links: Arc::clone(links),
         me: identity.member_id,
         snapshot: machine.current(),
-        replacement: Arc::clone(&log.replacement),
+        log: log.clone(),
         timeout: PEER_TIMEOUT_ELECTIONS * config.cluster.election_timeout,
     };
     machine.replay(&log).await.map_err(raft_failed)?;

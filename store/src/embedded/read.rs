@@ -24,11 +24,15 @@ use crate::Error;
 use crate::membership::Refusal;
 use crate::peer::wire::expect_answer;
 use crate::peer::{Confirmer, Mandate};
+use crate::raft::types::Vote;
 
 /// Time after which an unanswered ReadIndex request is repeated, as in etcd.
 const RETRY: Duration = Duration::from_millis(500);
 /// Pause after a round that failed immediately.
 const FAILED_PAUSE: Duration = Duration::from_millis(20);
+
+/// In place of the last index that was served: no index is enough, only a quorum.
+const DOUBTED: u64 = u64::MAX;
 
 /// Requests that share rounds between the members.
 #[derive(Default)]
@@ -86,6 +90,19 @@ impl Embedded {
             self.served_before.store(0, Ordering::Relaxed);
         }
         Ok(())
+    }
+
+    /// Makes serializable reads and new watches wait for a quorum that has this member's history.
+    pub(crate) fn doubt_served_state(&self) {
+        self.served_before.store(DOUBTED, Ordering::Relaxed);
+    }
+
+    /// Returns once the state may be read without a quorum: at once, unless a leader has contradicted it.
+    pub(crate) async fn check_local_state(&self) -> Result<(), Error> {
+        if self.served_before.load(Ordering::Relaxed) == DOUBTED {
+            self.regain_served_state().await?;
+        }
+        self.check_running()
     }
 
     /// The index that the readers of member `caller` must have applied. Its vote was of `term` after
@@ -180,7 +197,8 @@ impl Embedded {
     /// One attempt; [`Error::NoLeader`] means that it can be repeated.
     async fn try_round(&self, deadline: Instant) -> Result<u64, Error> {
         let led = tokio::time::timeout_at(deadline, self.wait_for_leader()).await;
-        let Leadership { leader: Some(leader), leads, .. } = led.unwrap_or(Err(Error::TimedOut))?
+        let Leadership { leader: Some(leader), leads, term: leader_term } =
+            led.unwrap_or(Err(Error::TimedOut))?
         else {
             return Err(Error::NoLeader);
         };
@@ -190,13 +208,39 @@ impl Embedded {
             let confirmed = confirmer.confirm(&self.links, &mandate, &self.config.cluster).await;
             return confirmed.then_some(mandate.committed).ok_or(Error::NoLeader);
         }
+        let applied = self.published.applied_index();
         let mut log = self.log.clone();
         let vote = log.read_vote().await.map_err(|error| self.fail(error.to_string()))?;
         let term = vote.map_or(0, |vote| vote.leader_id.term);
         let question = Question::ReadIndex(pb::ReadIndex { term });
         let answer = self.links.ask(leader, question, RETRY).await;
         let answer = answer.and_then(|answer| expect_answer!(answer, ReadIndex));
-        answer.map(|answer| answer.index).map_err(|_| Error::NoLeader)
+        let index = answer.map_err(|_| Error::NoLeader)?.index;
+        self.check_read_index(Vote::new_committed(leader_term, leader), index, applied).await?;
+        Ok(index)
+    }
+
+    /// Fails unless the read `index` from the leader of `vote` refers to this member's history. This member had
+    /// `applied` that index before it asked.
+    pub(crate) async fn check_read_index(
+        &self,
+        vote: Vote,
+        index: u64,
+        applied: u64,
+    ) -> Result<(), Error> {
+        if failpoint!(ContradictionIgnored) {
+            return Ok(());
+        }
+        if index < applied || self.contact.is_refused(&vote) {
+            self.refuse_leader(vote);
+            self.end_if_outvoted(vote).await;
+            return Err(Error::NoLeader);
+        }
+        // The index is that of an entry of the leader's term. Entries of another history may have reached it too.
+        let mut applied_term = self.published.applied_term();
+        let caught_up = applied_term.wait_for(|term| *term >= vote.leader_id.term);
+        let has_caught_up = matches!(tokio::time::timeout(RETRY, caught_up).await, Ok(Ok(_)));
+        has_caught_up.then_some(()).ok_or(Error::NoLeader)
     }
 
     /// This member's claim to lead, from Raft's core. Its metrics would not do: another member may

@@ -194,7 +194,10 @@ impl Embedded {
                     if !store.has_durable_history().await {
                         return Err(crate::Error::NoLeader);
                     }
-                    store.publish().await
+                    store.publish().await?;
+                    // Whoever replaces disks in turn goes on to the next once this member serves.
+                    store.until_promoted().await;
+                    Ok(())
                 };
                 let outcome = tokio::select! {
                     () = stop.cancelled() => return,
@@ -202,6 +205,7 @@ impl Embedded {
                 };
                 match outcome {
                     Ok(()) => {
+                        crate::set_aside::forget_place(&store.config);
                         match store.check_initially(&*store).await {
                             Ok(()) => drop(store.ready.send_replace(true)),
                             Err(differing) => drop(store.fail_with(Failure::Diverged(differing))),
@@ -254,7 +258,7 @@ impl Embedded {
         }
     }
 
-    /// Becomes true when this member is part of its cluster, and the cluster knows its name.
+    /// Becomes true when this member is part of its cluster, the cluster knows its name, and it votes or is a learner.
     pub fn ready(&self) -> watch::Receiver<bool> {
         self.ready.subscribe()
     }

@@ -25,15 +25,25 @@ pub enum FolderError {
         dir = .dir.display()
     )]
     Twice { dir: PathBuf },
-    #[error("an etcd still runs in {member}; stop it first", member = .member.display())]
-    EtcdRuns { member: PathBuf },
     #[error(
-        "the etcd of {member} was not stopped cleanly: its database lacks {entries} entries of its log. Start that \
-         etcd, and stop it with SIGTERM; or give these entries up with `snapshot restore {member}/snap/db \
-         --skip-hash-check` into an empty directory",
+        "{dir} has links into `member/coracle`, but not that folder, which had all the data; a copy of these links \
+         holds none. Put `member` back, or use `snapshot restore`. To start without that data, remove {links}",
+        dir = .dir.display(),
+        links = .links.iter().map(|link| link.to_string_lossy()).collect::<Vec<_>>().join(" ")
+    )]
+    OnlyLinks { dir: PathBuf, links: Vec<PathBuf> },
+    #[error(
+        "etcd has run on {member}, so its data has to move by `etcdctl snapshot save` and `coracle ctl snapshot \
+         restore`; nothing was changed",
         member = .member.display()
     )]
-    EtcdUnsaved { member: PathBuf, entries: u64 },
+    EtcdHasRun {
+        member: PathBuf,
+        /// The directory of etcd's log, if that has one of its own.
+        wal_dir: Option<PathBuf>,
+        /// A free name for `member`.
+        kept: PathBuf,
+    },
     #[error(
         "the log in {wal} does not tell which member of its etcd cluster this is; name the log's directory with \
          --wal-dir, or move the data with `etcdctl snapshot save` and `snapshot restore`",

@@ -1,4 +1,4 @@
-//! Tests of the folder `member` under operators' scripts, and of the layout of 0.2.0.
+//! Tests of the folder `member` under operators' scripts, and of the layouts of earlier releases.
 
 use std::process::Command;
 
@@ -48,9 +48,18 @@ async fn exchange_with_wal(
     let folder = MemberFolder::new(data_dir);
     let mut config = Config { wal_dir, ..Config::default() };
     folder.prepare(&mut config).await?;
-    let former = exchange_with(config, next).await;
-    folder.link();
-    Ok(former)
+    Ok(exchange_with(config, next).await)
+}
+
+/// Makes the links that 0.3.0 has in the directory `data`.
+const LINK: &str = "for name in snap LOCK member.json wal wal.synced sled; do ln -s member/coracle/$name data; done";
+
+fn names_in(dir: &Path) -> Vec<String> {
+    let paths = paths_in(dir).expect("it is readable");
+    let mut names: Vec<String> =
+        paths.iter().filter_map(|path| path.file_name()?.to_str()).map(str::to_owned).collect();
+    names.sort();
+    names
 }
 
 /// Restores a store whose key is "backup" into `root/restored`.
@@ -69,8 +78,6 @@ async fn restored(root: &Path) {
 async fn scripts_do_what_they_do_with_etcd_or_fail_aloud() {
     for (script, expected) in [
         ("true", Ok(Some("second"))),
-        // A crash while the links were made.
-        ("rm data/snap", Ok(Some("second"))),
         ("rm -rf data/member", Ok(None)),
         ("rm -rf data/member/*", Ok(None)),
         ("mv data/member data/member.bak", Ok(None)),
@@ -80,8 +87,10 @@ async fn scripts_do_what_they_do_with_etcd_or_fail_aloud() {
         ("rm -rf data/member; cp -rf restored/member data/", Ok(Some("backup"))),
         ("cp -rf restored/member data/", Err("copied over a used one")),
         ("rm -rf data/member/wal data/member/snap", Err("remove all of")),
-        ("rm -rf data/member; touch data/notes", Err("notes does not belong")),
-        ("cp -rL data copy; rm -rf data; mv copy data", Err("two copies of one member")),
+        ("cp -r data/member/coracle/member.json data", Err("two copies of one member")),
+        // A takeover that was cut short after its first rename, and one that was given up before it.
+        ("mv data/member data/member.importing; mkdir data/member.etcd", Ok(Some("second"))),
+        ("cp -a saved data/member.importing", Ok(Some("second"))),
     ] {
         let root = crate::scratch::in_memory();
         let data = root.path().join("data");
@@ -97,12 +106,61 @@ async fn scripts_do_what_they_do_with_etcd_or_fail_aloud() {
             }
             (outcome, _) => panic!("{script}: {outcome:?}"),
         }
+        assert!(!data.join(takeover::IMPORTING).exists(), "{script}");
     }
 }
 
-/// Release 0.2.0 opens the data directory itself.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_former_layout_moves_in_and_stays_usable() {
+async fn other_files_are_left_alone() {
+    let data = crate::scratch::in_memory();
+    let data = data.path();
+    sh(data, "mkdir -p snap/lxd sled; touch .bashrc LOCK");
+    assert_eq!(exchange(data, "first").await.expect("it starts"), None);
+    assert_eq!(exchange(data, "second").await.expect("it starts").as_deref(), Some("first"));
+    assert_eq!(names_in(data), [".bashrc", "LOCK", "member", "sled", "snap"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_links_of_0_3_are_removed() {
+    for script in [
+        "true",
+        // A crash while they were made, or removed.
+        "rm snap LOCK",
+        // As the scrub and the salvage of 0.2.0 leave them.
+        "cp --remove-destination member/coracle/member.json .; rm sled; mkdir sled",
+    ] {
+        let root = crate::scratch::in_memory();
+        let data = root.path().join("data");
+        exchange(&data, "first").await.expect("it starts");
+        sh(root.path(), LINK);
+        sh(&data, script);
+        let found = exchange(&data, "second").await.expect("it starts");
+        assert_eq!(found.as_deref(), Some("first"), "{script}");
+        assert_eq!(names_in(&data), ["member"], "{script}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_the_links_of_0_3_is_refused() {
+    for script in [
+        "cp -a wal wal.synced snap sled member.json ../copy",
+        "cp member.json ../copy; cp -r wal ../copy",
+        "cp -a . ../copy; rm -r ../copy/member/*",
+    ] {
+        let root = crate::scratch::in_memory();
+        let data = root.path().join("data");
+        let copy = root.path().join("copy");
+        exchange(&data, "first").await.expect("it starts");
+        sh(root.path(), &format!("{LINK}; mkdir copy; cd data; {script}"));
+        let before = names_in(&copy);
+        let refused = exchange(&copy, "second").await;
+        assert!(matches!(refused, Err(FolderError::OnlyLinks { .. })), "{script}: {refused:?}");
+        assert_eq!(names_in(&copy), before, "{script}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_former_layout_moves_in() {
     for script in [
         "true",
         // Crashes in the middle of the move.
@@ -120,20 +178,7 @@ async fn the_former_layout_moves_in_and_stays_usable() {
             Some("former"),
             "{script}"
         );
-        assert!(data.join("member/coracle/wal").is_dir() && data.join("wal").is_symlink());
-        assert_eq!(
-            exchange_in(data.to_owned(), "rolled back").await.as_deref(),
-            Some("moved"),
-            "{script}"
-        );
-        // As its scrub and its salvage do.
-        sh(data, "cp --remove-destination member/coracle/member.json .; rm sled; mkdir sled");
-        assert_eq!(
-            exchange(data, "again").await.expect("it starts").as_deref(),
-            Some("rolled back"),
-            "{script}"
-        );
-        assert!(data.join("member.json").is_symlink());
+        assert_eq!(names_in(data), ["member"], "{script}");
     }
 }
 
@@ -168,7 +213,7 @@ async fn a_restore_needs_a_directory_without_a_member_and_leaves_nothing_if_it_f
     assert!(!data.exists());
     exchange(&data, "first").await.expect("it starts");
     assert!(matches!(restore("backup"), Err(RestoreError::NotEmpty { .. })));
-    sh(&data, "rm -rf member");
+    sh(root.path(), &format!("{LINK}; rm -rf data/member"));
     restore("backup").expect("only links are left");
     assert_eq!(exchange(&data, "next").await.expect("it starts").as_deref(), Some("backup"));
 }

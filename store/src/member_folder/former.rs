@@ -1,15 +1,17 @@
-//! The layout of 0.2.0 and earlier, in which the store's files lie directly in the data directory.
+//! The layouts of earlier releases. Up to 0.2.0, the store's files lie directly in the data directory.
 //!
 //! ```text
-//!  each file ─► member.moving/coracle/ ─► the folder is renamed to `member` ─► links where the files were
+//!  each file ─► member.moving/coracle/ ─► the folder is renamed to `member`
 //! ```
 //!
-//! Through the links, 0.2.0 runs the member again after a rollback. It may put a file of its own in the place of
-//! a link, which is then the newer one.
+//! 0.3.0 has left links where the files were, which a start removes. If 0.2.0 has run through these links after a
+//! rollback, it may have put a file of its own in the place of one, which is then the newer file.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use base::file::Survives;
 
 use super::{FolderError, MEMBER, MemberFolder, STORE, create, paths_in, rename, unused_name};
 use crate::data_dir::{self, io_error};
@@ -17,16 +19,44 @@ use crate::open_error::OpenError;
 use crate::snapshot::make_private;
 
 pub(super) const MOVING: &str = "member.moving";
-/// The files that 0.2.0 reads.
-const LINKED: [&str; 6] = ["snap", "LOCK", "member.json", "wal", "wal.synced", "sled"];
 
-fn target_of(link: &Path) -> PathBuf {
-    Path::new(MEMBER).join(STORE).join(link.file_name().unwrap_or_default())
+/// True for a link that 0.3.0 has made into `member`, also if its target is gone.
+pub(super) fn is_link(path: &Path) -> bool {
+    let inside = Path::new(MEMBER).join(STORE).join(path.file_name().unwrap_or_default());
+    path.read_link().is_ok_and(|target| target == inside)
 }
 
-/// True for one of the links into `member`, also if its target is gone.
-pub(super) fn is_link(path: &Path) -> bool {
-    path.read_link().is_ok_and(|target| target == target_of(path))
+fn links(folder: &MemberFolder) -> Result<Vec<PathBuf>, OpenError> {
+    let mut paths = paths_in(&folder.data_dir)?;
+    paths.retain(|path| is_link(path));
+    paths.sort();
+    Ok(paths)
+}
+
+/// Refuses links without their store. They may be all that a backup has saved, and the member would start empty.
+pub(super) fn refuse_links(folder: &MemberFolder) -> Result<(), FolderError> {
+    let links = links(folder)?;
+    if links.is_empty() {
+        return Ok(());
+    }
+    Err(FolderError::OnlyLinks { dir: folder.data_dir.clone(), links })
+}
+
+pub(super) fn remove_links(folder: &MemberFolder) -> Result<(), OpenError> {
+    for link in links(folder)? {
+        base::file::remove(&link, Survives::PowerLoss).map_err(io_error("remove", &link))?;
+    }
+    Ok(())
+}
+
+/// True if `--wal-dir` names the place that the log had before it moved into `member`.
+pub(super) fn is_moved_wal(folder: &MemberFolder, wal: &Path) -> bool {
+    let former = folder.data_dir.join("wal");
+    let resolved = |path: &Path| {
+        let path = std::path::absolute(path).ok()?;
+        Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
+    };
+    resolved(wal) == resolved(&former) && !former.exists() && folder.store().join("wal").exists()
 }
 
 /// The store's files directly in the data directory. The identity comes first, so that no release
@@ -49,8 +79,13 @@ pub(super) fn is_present(folder: &MemberFolder) -> bool {
         let path = folder.data_dir.join(name);
         path.symlink_metadata().is_ok() && !is_link(&path)
     };
-    let has_store = ["member.json", "snap", "wal.synced", data_dir::RESTORING].into_iter().any(has);
-    has(MOVING) || has_store && !is_link(&folder.data_dir.join("snap"))
+    let snapshots = data_dir::snapshots_in(&folder.data_dir);
+    // A home directory on Ubuntu has a `snap` too, with only folders in it.
+    let has_files =
+        || paths_in(&snapshots).map_or(true, |paths| paths.iter().any(|path| path.is_file()));
+    let has_store = ["member.json", "wal.synced", data_dir::RESTORING].into_iter().any(has)
+        || has("snap") && (has("wal") || has_files());
+    has(MOVING) || has_store && !is_link(&snapshots)
 }
 
 /// Moves the store into `member`. Returns false if it has to stay where it is.
@@ -65,7 +100,7 @@ pub(super) fn move_in(folder: &MemberFolder) -> Result<bool, OpenError> {
     if !moving.exists() {
         if !member.exists() {
             tracing::warn!(
-                "{} has no `member`, but all data of an earlier release, which is kept",
+                "{} has no `member`, but the files of a whole store, which are kept",
                 dir.display()
             );
         }
@@ -113,20 +148,21 @@ fn check_movable(folder: &MemberFolder) -> io::Result<()> {
     Ok(())
 }
 
-/// Settles files of the former layout that lie beside a store in `member`.
+/// Settles files and links of earlier releases that lie beside a store in `member`.
 pub(super) fn reconcile(folder: &MemberFolder) -> Result<(), FolderError> {
     if is_present(folder) {
         let identity = |dir: &Path| std::fs::read(data_dir::member_in(dir)).ok();
         if identity(&folder.data_dir) == identity(&folder.store()) {
             return Err(FolderError::Twice { dir: folder.data_dir.clone() });
         }
-        return Ok(set_aside(folder)?);
+        set_aside(folder)?;
     }
-    let newer = files(folder)?;
-    if newer.is_empty() {
+    if links(folder)?.is_empty() {
         return Ok(());
     }
+    // An earlier release may still run here.
     let _lock = data_dir::lock(&folder.store())?;
+    let newer = files(folder)?;
     let has_own_lock = newer.iter().any(|file| file.ends_with("LOCK"));
     let _own_lock = has_own_lock.then(|| data_dir::lock(&folder.data_dir)).transpose()?;
     for file in newer {
@@ -138,7 +174,7 @@ pub(super) fn reconcile(folder: &MemberFolder) -> Result<(), FolderError> {
         }
         move_file(&file, &folder.store())?;
     }
-    Ok(())
+    Ok(remove_links(folder)?)
 }
 
 /// Keeps a store of the former layout whose `member` a script has replaced.
@@ -161,18 +197,4 @@ pub(super) fn set_aside(folder: &MemberFolder) -> Result<(), OpenError> {
 
 fn move_file(file: &Path, into: &Path) -> Result<(), OpenError> {
     rename(file, &into.join(file.file_name().unwrap_or_default()))
-}
-
-/// Links the files that the store has, and removes the links to those that it lacks.
-pub(super) fn link(folder: &MemberFolder) -> io::Result<()> {
-    for name in LINKED {
-        let link = folder.data_dir.join(name);
-        let is_wanted = folder.store().join(name).exists();
-        if is_link(&link) && !is_wanted {
-            std::fs::remove_file(&link)?;
-        } else if is_wanted && link.symlink_metadata().is_err() {
-            std::os::unix::fs::symlink(target_of(&link), &link)?;
-        }
-    }
-    Ok(())
 }

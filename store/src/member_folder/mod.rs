@@ -6,12 +6,12 @@
 //!  member/coracle/            the store's own [directory](crate::data_dir)
 //!  member/snap, member/wal    text files where etcd needs directories: etcd does not start, and a script that
 //!                             reaches for etcd's files fails
-//!  member.json, wal, …        links into member/coracle, through which 0.2.0 opens the member
-//!  member.etcd/               etcd's own `member`, after it was taken over; never read again
+//!  member.etcd/               etcd's own `member`, after it was replaced; never read again
 //! ```
 //!
-//! [`former`] moves the files of 0.2.0 into this layout, and [`takeover`] converts those of etcd. The store of
-//! `coracle up` has no such scripts, and is the store's own directory.
+//! Other files beside `member` are left alone. [`former`] brings the directories of earlier releases into this
+//! layout, and [`takeover`] converts one that etcd's tool has restored. The store of `coracle up` has no such
+//! scripts, and is the store's own directory.
 
 mod error;
 mod former;
@@ -77,7 +77,7 @@ impl MemberFolder {
         [self.data_dir.clone(), self.store()]
             .iter()
             .chain(&unfinished)
-            .any(|dir| DataDir::is_known(dir))
+            .any(|dir| DataDir::is_known(dir) || crate::set_aside::is_rejoining(dir))
             || matches!(self.content(), Ok(Content::Etcd))
     }
 
@@ -86,6 +86,15 @@ impl MemberFolder {
     pub async fn prepare(&self, config: &mut Config) -> Result<(), FolderError> {
         config.wal_dir.take_if(|wal| self.is_default_wal(wal));
         config.data_dir = Some(self.arrange(config).await?);
+        config.wal_dir.take_if(|wal| former::is_moved_wal(self, wal));
+        Ok(())
+    }
+
+    /// Fails if `member` is etcd's, and [`Self::prepare`] would not convert it. Writes nothing.
+    pub fn check_etcd(&self, wal_dir: Option<&Path>) -> Result<(), FolderError> {
+        if self.content()? == Content::Etcd {
+            takeover::inspect(self, wal_dir.filter(|wal| !self.is_default_wal(wal)))?;
+        }
         Ok(())
     }
 
@@ -103,31 +112,32 @@ impl MemberFolder {
             );
         }
         takeover::resume(self, config.wal_dir.as_deref())?;
-        match self.content()? {
+        let content = self.content()?;
+        if content == Content::Nothing {
+            // A store that has stayed beside `member` was set aside there, and its successor begins there too.
+            if self.data_dir.join(crate::set_aside::NOTE).exists() {
+                return Ok(self.data_dir.clone());
+            }
+            former::refuse_links(self)?;
+        }
+        match content {
             Content::Nothing if former::is_present(self) => {
                 if !former::move_in(self)? {
                     return Ok(self.data_dir.clone());
                 }
             }
             Content::Nothing => {
-                self.refuse_foreign()?;
+                self.warn_of_others()?;
                 create(&self.member()).map_err(io_error("create", &self.member()))?;
             }
             Content::Store => {
+                takeover::discard_unfinished(self)?;
                 former::reconcile(self)?;
                 self.refuse_mixture()?;
             }
             Content::Etcd => takeover::take_over(self, config).await?,
         }
-        self.link();
         Ok(self.store())
-    }
-
-    /// Updates the links for 0.2.0. A start creates some of their targets, so call it again afterwards.
-    pub fn link(&self) {
-        if let Err(error) = former::link(self) {
-            tracing::warn!(%error, "release 0.2.0 could not open {}", self.data_dir.display());
-        }
     }
 
     /// As [`snapshot::restore`], into this layout.
@@ -156,7 +166,6 @@ impl MemberFolder {
             (Ok(_), _) => {
                 let mark = self.store().join(RESTORED);
                 File::create(&mark).map_err(io_error("create", &mark))?;
-                self.link();
             }
             (Err(RestoreError::UnderWay { .. } | RestoreError::NotEmpty { .. }), _)
             | (Err(_), None) => {}
@@ -193,24 +202,24 @@ impl MemberFolder {
         self.store().is_dir() && paths_in(&self.store()).is_ok_and(|paths| paths.is_empty())
     }
 
-    /// The entries beside `member` and the links into it.
+    /// The entries beside `member`, without the links that 0.3.0 has made into it.
     fn others(&self) -> Result<Vec<PathBuf>, OpenError> {
         let mut paths = paths_in(&self.data_dir)?;
         paths.retain(|path| *path != self.member() && !former::is_link(path));
         Ok(paths)
     }
 
-    /// A new member may begin beside former `member` folders, but not in a directory that has another use.
-    fn refuse_foreign(&self) -> Result<(), OpenError> {
-        let is_expected = |path: &PathBuf| {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            [MEMBER, "damaged-", "reserve."].iter().any(|start| name.starts_with(start))
-                || data_dir::INITIAL_FILES.contains(&&*name)
-                || path.join(STORE).is_dir()
-                || path.join("snap/db").is_file()
-        };
-        let stranger = self.others()?.into_iter().find(|path| !is_expected(path));
-        stranger.map_or(Ok(()), |path| Err(OpenError::Foreign { path }))
+    /// A new member beside other files may be in the wrong directory.
+    fn warn_of_others(&self) -> Result<(), OpenError> {
+        let others = self.others()?;
+        if let Some(other) = others.iter().min() {
+            tracing::warn!(
+                files = others.len(),
+                "a new member begins in a directory with other files, such as {}; it uses only `member`",
+                other.display()
+            );
+        }
+        Ok(())
     }
 
     /// Refuses a restored `member` that was copied over a used one, whose log would undo the restore.

@@ -1,4 +1,4 @@
-//! The takeover of a `member` folder that etcd's tool has restored, or that a cleanly stopped etcd has left.
+//! The takeover of a `member` folder that etcd's tool has just restored, as kubeasz's scripts leave it.
 //!
 //! ```text
 //!  member ──converted──► member.importing;  member ─► member.etcd;  member.importing ─► member
@@ -6,10 +6,13 @@
 //!
 //! Until the first rename nothing of etcd's has changed, and a crash starts the conversion anew. After it, the
 //! next start finishes.
+//!
+//! A folder that etcd has run on is refused. Its database may lack acknowledged writes and list the wrong members,
+//! and only etcd can replay the log that has the truth.
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base::file::{PRIVATE, Survives};
 
@@ -18,26 +21,46 @@ use crate::config::Config;
 use crate::data_dir::{self, DataDir, io_error};
 use crate::open_error::OpenError;
 use crate::peer::Sockets;
-use crate::snapshot::{self, EtcdMember, make_private};
+use crate::snapshot::{self, EtcdHistory, EtcdMember, make_private};
 use crate::{membership, work};
 
 pub(super) const IMPORTING: &str = "member.importing";
+const KEPT: &str = "member.etcd";
+
+/// A folder that can be taken over.
+pub(super) struct Restored {
+    member: EtcdMember,
+    database: PathBuf,
+    /// etcd holds this lock while it runs, and cannot start while it is held.
+    _lock: File,
+}
+
+/// Fails unless etcd's tool has restored the folder, and etcd has not used it since. Writes nothing.
+pub(super) fn inspect(
+    folder: &MemberFolder,
+    wal_dir: Option<&Path>,
+) -> Result<Restored, FolderError> {
+    let has_run = || FolderError::EtcdHasRun {
+        member: folder.member(),
+        wal_dir: wal_dir.map(Path::to_owned),
+        kept: unused_name(&folder.data_dir, KEPT),
+    };
+    let database = folder.member().join("snap/db");
+    let lock = File::open(&database).map_err(io_error("open", &database))?;
+    if !data_dir::lock_exclusively(&lock).map_err(io_error("lock", &database))? {
+        return Err(has_run());
+    }
+    let wal = wal_dir.map_or_else(|| folder.member().join("wal"), Path::to_owned);
+    match EtcdHistory::read(&database, &wal)? {
+        EtcdHistory::Restored(member) => Ok(Restored { member, database, _lock: lock }),
+        EtcdHistory::HasRun => Err(has_run()),
+        EtcdHistory::Unknown => Err(FolderError::EtcdUnknown { wal }),
+    }
+}
 
 pub(super) async fn take_over(folder: &MemberFolder, config: &Config) -> Result<(), FolderError> {
     let member = folder.member();
-    // etcd holds this lock while it runs, and cannot start while it is held.
-    let database = member.join("snap/db");
-    let lock = File::open(&database).map_err(io_error("open", &database))?;
-    if !data_dir::lock_exclusively(&lock).map_err(io_error("lock", &database))? {
-        return Err(FolderError::EtcdRuns { member });
-    }
-    let wal = config.wal_dir.clone().unwrap_or_else(|| member.join("wal"));
-    let Some(etcd) = EtcdMember::read(&database, &wal)? else {
-        return Err(FolderError::EtcdUnknown { wal });
-    };
-    if etcd.unsaved_entries > 0 {
-        return Err(FolderError::EtcdUnsaved { member, entries: etcd.unsaved_entries });
-    }
+    let Restored { member: etcd, database, _lock } = inspect(folder, config.wal_dir.as_deref())?;
     let network = Sockets {
         tls: config.cluster.peer_tls.clone(),
         keep_alive: config.cluster.election_timeout,
@@ -47,9 +70,8 @@ pub(super) async fn take_over(folder: &MemberFolder, config: &Config) -> Result<
         .map_err(|reason| OpenError::Cluster { reason })?;
 
     tracing::info!("taking over the data of etcd in {}", member.display());
+    discard_unfinished(folder)?;
     let importing = folder.data_dir.join(IMPORTING);
-    base::file::optional(std::fs::remove_dir_all(&importing))
-        .map_err(io_error("remove", &importing))?;
     create(&importing).map_err(io_error("create", &importing))?;
     let store = importing.join(STORE);
     let converting = work::blocking(move || snapshot::take_over(&database, &etcd, &store));
@@ -60,8 +82,9 @@ pub(super) async fn take_over(folder: &MemberFolder, config: &Config) -> Result<
     if let Some(wal) = &config.wal_dir {
         copy_log(wal, &member.join("wal")).map_err(io_error("keep etcd's log from", wal))?;
     }
+    former::remove_links(folder)?;
     former::set_aside(folder)?;
-    let kept = unused_name(&folder.data_dir, "member.etcd");
+    let kept = unused_name(&folder.data_dir, KEPT);
     rename(&member, &kept)?;
     tracing::warn!(
         "etcd's data is taken over; its own files are kept in {}, and get no further writes",
@@ -83,6 +106,14 @@ pub(super) fn resume(folder: &MemberFolder, wal_dir: Option<&Path>) -> Result<()
         }
     }
     rename(&importing, &folder.member())
+}
+
+/// Removes a conversion that was given up, which [`resume`] would bring back after a wipe of `member`.
+pub(super) fn discard_unfinished(folder: &MemberFolder) -> Result<(), OpenError> {
+    let importing = folder.data_dir.join(IMPORTING);
+    base::file::optional(std::fs::remove_dir_all(&importing))
+        .map_err(io_error("remove", &importing))?;
+    Ok(())
 }
 
 /// Copies a log that lies on a disk of its own, so that the kept folder is whole.

@@ -1,15 +1,13 @@
-//! Decides from the other members' reports if a member belongs to its cluster. The decision is a pure function.
+//! Decides from the other members' reports if a blank member belongs to its cluster. The decision is a pure function.
 //!
 //! A *blank* member has no leader's entry: it is new, restored, or has lost its disk, and cannot tell which.
 //! If it had lost its disk, its vote could elect a member that lacks acknowledged writes. So it takes no part
 //! until the reports rule that out. Silence is no consent.
-//!
-//! A member with a log leaves once the members at its peers' addresses have gone on with another history.
 
 use store_proto::peer as pb;
 
-use super::directories::{BLANK, Known};
-use super::report::{Published, Report};
+use super::directories::Known;
+use super::report::Report;
 use crate::mvcc::Identity;
 
 /// The state in which a blank member begins.
@@ -18,16 +16,14 @@ pub(super) enum Origin {
     Empty,
     /// A snapshot, which is the same on all members with this cluster id.
     Restored,
-    /// The directory of a stopped etcd, whose members may have stopped at different entries.
-    Etcd,
+    /// etcd's directory as 0.3.0 has converted it. etcd's members may have stopped at different entries.
+    Converted,
 }
 
 impl Origin {
-    pub fn published(self) -> Published {
-        match self {
-            Self::Empty => Published::Name,
-            Self::Restored | Self::Etcd => Published::ClientUrls,
-        }
+    /// True if `member` of a list has run. Restored members have their names from the beginning.
+    pub fn shows_run(self, member: &pb::KnownMember) -> bool {
+        if self == Self::Empty { !member.name.is_empty() } else { !member.client_urls.is_empty() }
     }
 }
 
@@ -55,26 +51,28 @@ impl Subject<'_> {
     /// The verdict on a blank member.
     pub fn judge_blank(&self, origin: Origin, reports: &[Report]) -> Verdict {
         let me = self.identity.member_id;
-        let published = origin.published();
         let (ours, foreign): (Vec<&Report>, Vec<&Report>) =
-            reports.iter().partition(|report| report.answer.cluster_id == self.identity.cluster_id);
+            reports.iter().partition(|report| report.cluster_id == self.identity.cluster_id);
         let (with_history, without): (Vec<&Report>, Vec<&Report>) =
-            ours.iter().partition(|report| report.has_history(published));
-        let has_run = ours.iter().any(|report| report.has_seen_run(me, published));
+            ours.iter().partition(|report| report.standing.has_history);
+        let has_run = ours.iter().any(|report| report.has_seen_run(me, origin));
 
         // The same snapshot may have been restored before, and a member of that time may still run.
         if has_run && origin == Origin::Empty {
             return Verdict::Forgotten;
         }
-        let founds = self.count(self.voters, &without) + 1 > self.voters.len() / 2;
-        if founds && !self.voters.is_empty() && origin != Origin::Etcd {
+        if self.has_quorum_with(&without) && !self.voters.is_empty() && origin != Origin::Converted
+        {
             return Verdict::Admitted { floor: (0, 0) };
         }
         if has_run {
-            let is_outvoted = self.is_outvoted(&with_history, published);
-            return if is_outvoted { Verdict::Forgotten } else { Verdict::Wait };
+            return if self.is_outvoted(&with_history) {
+                Verdict::Forgotten
+            } else {
+                Verdict::Wait
+            };
         }
-        if self.is_outvoted(&foreign, published) {
+        if self.is_outvoted(&foreign) {
             return Verdict::Outsider;
         }
 
@@ -94,49 +92,18 @@ impl Subject<'_> {
         Verdict::Wait
     }
 
-    /// True if a member with a log has to leave.
-    pub fn is_outsider(&self, known: &Known, reports: &[Report]) -> bool {
-        let is_apart =
-            |report: &&Report| self.is_foreign(known, report) || self.is_stranger(report);
-        self.is_outvoted(&reports.iter().filter(is_apart).collect::<Vec<_>>(), Published::Name)
-    }
-
-    /// True if the reporter votes in a membership without this member, and is none of this member's voters.
-    ///
-    /// Both were replaced then, so neither has noted the other's directory. Nor does a call tell this member that it
-    /// was removed, since it asks for the reporter's predecessor.
-    fn is_stranger(&self, report: &Report) -> bool {
-        report.answer.standing.as_ref().is_some_and(|standing| {
-            let is_reporter = |member: &pb::KnownMember| member.id == standing.member_id;
-            report.voters().any(is_reporter)
-                && !self.voters.iter().any(is_reporter)
-                && report.logged().iter().all(|member| member.id != self.identity.member_id)
-        })
-    }
-
-    /// True if the reporter is of another cluster, or one of the two has met another directory in the other's place.
-    pub fn is_foreign(&self, known: &Known, report: &Report) -> bool {
-        let differ = |noted: Option<u64>, told: Option<u64>| noted.is_some() && noted != told;
-        let own = Some(known.own).filter(|own| *own != BLANK);
-        let is_another = report.answer.standing.as_ref().is_some_and(|standing| {
-            let told = report.directory_of(standing.member_id);
-            told.is_some() && differ(known.peers.get(&standing.member_id).copied(), told)
-        });
-        report.answer.cluster_id != self.identity.cluster_id
-            || differ(report.directory_of(self.identity.member_id), own)
-            || is_another
-    }
-
     /// True if those `reports` that have a history leave this member's voters no quorum, and have one themselves.
-    fn is_outvoted(&self, reports: &[&Report], published: Published) -> bool {
+    pub fn is_outvoted(&self, reports: &[&Report]) -> bool {
         let running: Vec<&Report> =
-            reports.iter().copied().filter(|report| report.has_history(published)).collect();
-        let has_quorum = running.iter().any(|report| {
-            let answers = |voter: &&pb::KnownMember| is_among(voter, &running);
-            report.voters().filter(answers).count() > report.voters().count() / 2
-        });
+            reports.iter().copied().filter(|report| report.standing.has_history).collect();
+        let has_quorum = running.iter().any(|report| has_quorum(report, &running));
         let left = self.voters.len() - self.count(self.voters, &running);
         has_quorum && !self.voters.is_empty() && left <= self.voters.len() / 2
+    }
+
+    /// True if this member and the reporters are a majority of its voters.
+    pub fn has_quorum_with(&self, reports: &[&Report]) -> bool {
+        self.count(self.voters, reports) + 1 > self.voters.len() / 2
     }
 
     /// Number of the other `voters` from whose addresses one of the `reports` came.
@@ -146,29 +113,67 @@ impl Subject<'_> {
     }
 }
 
+impl Known {
+    /// True if the reporter is of another cluster, or one of the two has met another directory in the other's place.
+    pub(super) fn is_foreign(&self, identity: Identity, report: &Report) -> bool {
+        let told = report.directory_of(identity.member_id);
+        self.is_founded_apart(identity, report) || told.is_some_and(|told| told != self.own)
+    }
+
+    /// True if the reporter's cluster was restored or created anew, also under this one's ids.
+    pub(super) fn is_founded_apart(&self, identity: Identity, report: &Report) -> bool {
+        let id = report.standing.member_id;
+        let directories = self.peers.get(&id).zip(report.directory_of(id));
+        report.cluster_id != identity.cluster_id
+            || directories.is_some_and(|(noted, told)| *noted != told)
+    }
+}
+
+/// The newest report of a voter that has a leader, and with which a majority of its voters agrees on that.
+///
+/// One of `cluster_id` goes first, since another cluster may have got the address of a former peer.
+pub(super) fn serving_quorum(reports: &[Report], cluster_id: u64) -> Option<&Report> {
+    let is_confirmed = |report: &&Report| {
+        let agrees = |other: &&Report| {
+            other.cluster_id == report.cluster_id && other.leader() == report.leader()
+        };
+        let agreeing: Vec<&Report> = reports.iter().filter(agrees).collect();
+        report.is_of_voter() && report.leader().is_some() && has_quorum(report, &agreeing)
+    };
+    reports
+        .iter()
+        .filter(is_confirmed)
+        .max_by_key(|report| (report.cluster_id == cluster_id, report.last()))
+}
+
+/// True if `reports` have come from a majority of the voters that `report` names.
+fn has_quorum(report: &Report, reports: &[&Report]) -> bool {
+    report.voters().filter(|voter| is_among(voter, reports)).count() > report.voters().count() / 2
+}
+
 fn is_among(member: &pb::KnownMember, reports: &[&Report]) -> bool {
-    reports.iter().any(|report| report.is_from(&member.peer_urls))
+    reports.iter().flat_map(|report| &report.urls).any(|url| member.peer_urls.contains(url))
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    const IDENTITY: Identity = Identity { cluster_id: 9, member_id: 1 };
+    pub const IDENTITY: Identity = Identity { cluster_id: 9, member_id: 1 };
     const FOUNDER: Verdict = Verdict::Admitted { floor: (0, 0) };
 
-    fn voters(count: usize) -> Vec<pb::KnownMember> {
+    pub fn voters(count: usize) -> Vec<pb::KnownMember> {
         let voter =
             |id| pb::KnownMember { id, peer_urls: vec![format!("m{id}")], ..Default::default() };
         (1..=count as u64).map(voter).collect()
     }
 
     /// One letter for each of the members 2, 3, …: `-` is silent, `b` blank, `h` has a history, `k` also knows
-    /// that member 1 has run, `o` is `k` on 0.2.0, and `f` has the history of another cluster.
-    fn reports(letters: &str) -> Vec<Report> {
+    /// that member 1 has run, and `f` has the history of another cluster.
+    pub fn reports(letters: &str) -> Vec<Report> {
         let report = |(letter, id): (char, u64)| {
             let mut members = voters(letters.len() + 1);
-            if matches!(letter, 'k' | 'o') {
+            if letter == 'k' {
                 members[0].name = "one".into();
                 members[0].client_urls = vec!["one".into()];
             }
@@ -179,20 +184,15 @@ mod tests {
                 logged: members.clone(),
                 ..Default::default()
             };
-            let answer = pb::MembersAnswer {
-                cluster_id: if letter == 'f' { 8 } else { 9 },
-                members,
-                standing: (letter != 'o').then_some(standing),
-                ..Default::default()
-            };
-            Report { urls: vec![format!("m{id}")], answer }
+            let cluster_id = if letter == 'f' { 8 } else { 9 };
+            Report { urls: vec![format!("m{id}")], cluster_id, applied: members, standing }
         };
         letters.chars().zip(2..).filter(|(letter, _)| *letter != '-').map(report).collect()
     }
 
     #[test]
     fn a_blank_member_takes_part_only_if_it_cannot_have_lost_a_log() {
-        use Origin::{Empty, Etcd, Restored};
+        use Origin::{Converted, Empty, Restored};
         for (origin, letters, expected) in [
             (Empty, "--", Verdict::Wait),
             (Empty, "b-", FOUNDER),
@@ -206,7 +206,6 @@ mod tests {
             (Empty, "hhb-", Verdict::Wait),
             (Empty, "hhhb", Verdict::Admitted { floor: (1, 4) }),
             (Empty, "k-", Verdict::Forgotten),
-            (Empty, "o-", Verdict::Forgotten),
             (Empty, "kb", Verdict::Forgotten),
             (Empty, "f-", Verdict::Wait),
             (Empty, "ff", Verdict::Outsider),
@@ -215,9 +214,9 @@ mod tests {
             (Restored, "k-", Verdict::Wait),
             (Restored, "kk", Verdict::Forgotten),
             (Restored, "hh", Verdict::Admitted { floor: (1, 3) }),
-            (Etcd, "b-", Verdict::Wait),
-            (Etcd, "bb", Verdict::Admitted { floor: (0, 3) }),
-            (Etcd, "hh", Verdict::Admitted { floor: (1, 3) }),
+            (Converted, "b-", Verdict::Wait),
+            (Converted, "bb", Verdict::Admitted { floor: (0, 3) }),
+            (Converted, "hh", Verdict::Admitted { floor: (1, 3) }),
         ] {
             let voters = voters(letters.len() + 1);
             let subject = Subject { identity: IDENTITY, voters: &voters };
@@ -227,6 +226,18 @@ mod tests {
                 "{origin:?} {letters}"
             );
         }
+    }
+
+    #[test]
+    fn a_quorum_of_the_own_cluster_goes_before_a_newer_one_of_another() {
+        let mut reports = reports("hhhf");
+        reports.iter_mut().for_each(|report| report.standing.leader = 2);
+        reports[3].standing.logged.retain(|member| member.id == 5);
+        let found = |cluster_id| {
+            serving_quorum(&reports, cluster_id).map(|report| report.standing.member_id)
+        };
+        assert_eq!(found(IDENTITY.cluster_id), Some(4));
+        assert_eq!(found(7), Some(5));
     }
 
     #[test]
@@ -242,55 +253,6 @@ mod tests {
                 expected,
                 "{letters}"
             );
-        }
-    }
-
-    #[test]
-    fn only_a_quorum_with_another_history_ends_a_member() {
-        let known = Known { own: 10, peers: [(2, 20), (3, 30)].into() };
-        for (letters, directories, expected) in [
-            ("hh", [20, 30], false),
-            ("hh", [21, 30], false),
-            ("hh", [21, 31], true),
-            // Wiped, and no cluster yet.
-            ("bb", [BLANK, BLANK], false),
-            ("f-", [21, 31], false),
-            ("ff", [BLANK, BLANK], true),
-        ] {
-            let mut reports = reports(letters);
-            for (at, report) in reports.iter_mut().enumerate() {
-                let standing = report.answer.standing.as_mut().expect("it is of this release");
-                standing.logged[at + 1].directory = directories[at];
-            }
-            let subject = Subject { identity: IDENTITY, voters: &voters(3) };
-            assert_eq!(
-                subject.is_outsider(&known, &reports),
-                expected,
-                "{letters} {directories:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn successors_of_its_peers_end_a_member_only_if_it_was_replaced_too() {
-        let known = Known { own: 10, peers: [(2, 20), (3, 30)].into() };
-        // The ids that the others have at the three addresses, and their own directories.
-        for (ids, directories, expected) in [
-            ([4, 5, 6], [50, 60], true),
-            ([4, 2, 6], [21, 60], true),
-            ([1, 5, 6], [50, 60], false),
-            // Member 2 tells it that it was removed.
-            ([4, 2, 6], [20, 60], false),
-        ] {
-            let mut reports = reports("hh");
-            for (at, report) in reports.iter_mut().enumerate() {
-                let standing = report.answer.standing.as_mut().expect("it is of this release");
-                standing.logged.iter_mut().zip(ids).for_each(|(member, id)| member.id = id);
-                standing.member_id = ids[at + 1];
-                standing.logged[at + 1].directory = directories[at];
-            }
-            let subject = Subject { identity: IDENTITY, voters: &voters(3) };
-            assert_eq!(subject.is_outsider(&known, &reports), expected, "{ids:?} {directories:?}");
         }
     }
 }

@@ -19,7 +19,8 @@ use crate::open_error::OpenError;
 use crate::peer::Network;
 use crate::raft::types::MemberNode;
 
-use super::report::{Published, ask_each};
+use super::admission::Origin;
+use super::report::ask_each;
 use super::{ids, join};
 
 /// Timeout of a look at the other initial members. Most are not running yet.
@@ -64,8 +65,7 @@ pub(crate) fn bootstrap_members_again(
 ) -> Result<Option<BTreeMap<u64, MemberNode>>, OpenError> {
     let cluster = &config.cluster;
     if cluster.initial.is_empty() {
-        let alone = found_alone(config).initial_members.into_iter().flatten();
-        return Ok(Some(alone.map(|(_, node)| (identity.member_id, node)).collect()));
+        return Ok(Some([(identity.member_id, own_node(config))].into()));
     }
     if cluster.state == InitialState::Existing {
         return Ok(None);
@@ -89,13 +89,16 @@ pub(crate) fn bootstrap_members_again(
 fn found_alone(config: &Config) -> Plan {
     let id = || random::<u64>().max(1); // 0 means "none".
     let identity = Identity { cluster_id: id(), member_id: id() };
-    let node = MemberNode {
+    Plan { identity, initial_members: Some([(identity.member_id, own_node(config))].into()) }
+}
+
+pub(super) fn own_node(config: &Config) -> MemberNode {
+    MemberNode {
         name: config.name.clone(),
         peer_urls: config.peer_urls.clone(),
         client_urls: config.client_urls.clone(),
         joining: false,
-    };
-    Plan { identity, initial_members: Some([(identity.member_id, node)].into()) }
+    }
 }
 
 /// Validates the `--initial-*` options as etcd does.
@@ -176,8 +179,8 @@ async fn refuse_rebootstrap(
     let outcomes: Vec<_> =
         ask_each(network, other_initial_members(config), CHECK_TIMEOUT).collect().await;
     let has_run = outcomes.iter().flatten().any(|report| {
-        report.answer.cluster_id == identity.cluster_id
-            && report.has_seen_run(identity.member_id, Published::Name)
+        report.cluster_id == identity.cluster_id
+            && report.has_seen_run(identity.member_id, Origin::Empty)
     });
     if has_run && !failpoint!(BlankMemberVotes) {
         return Err(OpenError::Refused(Failure::Forgotten(identity.member_id)));
@@ -196,8 +199,8 @@ pub(crate) async fn refuse_etcd(
     });
     match join_all(probes).await.into_iter().flatten().next() {
         Some(urls) => Err(format!(
-            "the peer at {urls} is etcd, and no cluster has members of both programs. Stop all of etcd's members and \
-             start this program on their data directories, or move the data with a snapshot or `make-mirror`"
+            "the peer at {urls} is etcd, and no cluster has members of both programs. Stop all of etcd's members, and \
+             move the data with a snapshot"
         )),
         None => Ok(()),
     }

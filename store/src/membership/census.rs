@@ -81,7 +81,7 @@ async fn visit(network: &Sockets, url: &str) -> Option<Vec<Member>> {
         let connected = tokio::time::timeout(TIMEOUT, TcpStream::connect(address)).await;
         return matches!(connected, Ok(Ok(_))).then(Vec::new);
     };
-    let members = report.answer.members.into_iter().map(|member| Member {
+    let members = report.applied.into_iter().map(|member| Member {
         id: member.id,
         name: member.name,
         peer_urls: member.peer_urls,

@@ -80,7 +80,7 @@ impl Embedded {
                     // A blank directory may listen at its address.
                     let takes_part =
                         |standing: pb::Standing| standing.member_id == id && standing.is_admitted;
-                    members.standing.is_none_or(takes_part).then_some(id)
+                    members.standing.is_some_and(takes_part).then_some(id)
                 }
                 _ => None,
             }
@@ -168,7 +168,8 @@ impl Embedded {
         base::task::spawn(async move {
             for _ in 0..REMOVAL_NOTICES {
                 let question = Question::Removed(pb::Removed { index });
-                let asking = link.peer.ask(link.caller, crate::peer::wire::question(question));
+                let asking =
+                    link.peer.ask(link.caller.clone(), crate::peer::wire::question(question));
                 match tokio::time::timeout(REMOVAL_NOTICE_TIMEOUT, asking).await {
                     Ok(Ok(_)) => return,
                     Ok(Err(_)) => tokio::time::sleep(REMOVAL_NOTICE_TIMEOUT).await,
@@ -223,13 +224,8 @@ fn decide(
         }
         Change::Remove(id) => {
             rules::may_remove(view, *id)?;
-            if is_voter(view.membership, *id) {
-                Members::RemoveVoters([*id].into())
-            } else if node(id).is_some() {
-                Members::RemoveNodes([*id].into())
-            } else {
-                return Err(Refusal::NotFound);
-            }
+            node(id).ok_or(Refusal::NotFound)?;
+            removal(view.membership, *id)
         }
         Change::Replace(pb::ReplaceMember { lost, id }) => {
             // An earlier attempt has replaced it.
@@ -240,11 +236,7 @@ fn decide(
                 joining: !view.is_learner(*lost),
                 ..MemberNode::default()
             };
-            let removal = if is_voter(view.membership, *lost) {
-                Members::RemoveVoters([*lost].into())
-            } else {
-                Members::RemoveNodes([*lost].into())
-            };
+            let removal = removal(view.membership, *lost);
             Members::Batch(vec![removal, Members::AddNodes([(*id, node)].into())])
         }
         Change::Update(pb::UpdateMember { id, peer_urls }) => {
@@ -280,6 +272,14 @@ fn decide(
             Members::SetNodes([(*id, node)].into())
         }
     }))
+}
+
+fn removal(membership: &Membership, id: u64) -> Members {
+    if is_voter(membership, id) {
+        Members::RemoveVoters([id].into())
+    } else {
+        Members::RemoveNodes([id].into())
+    }
 }
 
 fn is_voter(membership: &Membership, id: u64) -> bool {

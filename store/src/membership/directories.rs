@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::data_dir::{io_error, replace_file};
 use crate::disk::Disk;
 use crate::open_error::OpenError;
+use crate::raft::types::Membership;
 use crate::work;
 
 /// The id of a directory whose member has applied no leader's entry.
@@ -21,9 +22,7 @@ pub(crate) const BLANK: u64 = 0;
 /// former one. A directory therefore draws a random id once its member has applied a leader's entry, and members
 /// note each other's. Every call names both ends' directories, and is refused if the callee knows better.
 ///
-/// The ids are not in the log, because 0.2.0 drops fields of a membership that it does not know. It ignores this
-/// file and these headers, so members can be upgraded and rolled back one by one. The task in
-/// [`standing`](super::standing) decides what is noted; this type only keeps it.
+/// The task in [`standing`](super::standing) decides what is noted; this type only keeps it.
 #[derive(Debug)]
 pub(crate) struct Directories {
     /// `None` while the file is damaged. The member then names no directory, until a peer tells it its own.
@@ -35,7 +34,7 @@ pub(crate) struct Directories {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Known {
     pub own: u64,
-    /// By member id.
+    /// By member id. Former members stay.
     pub peers: BTreeMap<u64, u64>,
 }
 
@@ -47,6 +46,11 @@ struct File {
 }
 
 impl Known {
+    /// A directory with a new id, which has met nobody.
+    pub fn drawn() -> Self {
+        Self { own: rand::random::<u64>().max(1), ..Self::default() }
+    }
+
     fn checksum(&self) -> u32 {
         crc32c::crc32c(&serde_json::to_vec(self).expect("numbers are valid JSON"))
     }
@@ -81,19 +85,27 @@ impl Directories {
         self.lock().as_ref()?.peers.get(&id).copied()
     }
 
-    /// True if a leader has claimed the place of this member before it had any peer.
-    pub fn is_claimed(&self) -> bool {
-        self.lock().as_ref().is_some_and(|known| known.own == BLANK && !known.peers.is_empty())
+    /// The members that were peers, and are none of `members`.
+    pub fn former(&self, members: &Membership) -> Vec<u64> {
+        // 0.3.0 has left a blank directory with the note of a leader that it never followed.
+        let known = self.known().filter(|known| known.own != BLANK).unwrap_or_default();
+        known.peers.into_keys().filter(|id| members.get_node(id).is_none()).collect()
     }
 
-    /// Forgets the claim of a leader.
-    pub async fn reset(&self) -> io::Result<()> {
-        self.save(Known::default()).await
+    /// Notes `ids` as peers, also those whose directories are unknown.
+    pub async fn note_met(&self, ids: impl Iterator<Item = u64>) -> io::Result<()> {
+        let mut known =
+            self.known().filter(|known| known.own != BLANK).unwrap_or_else(Known::drawn);
+        for id in ids {
+            known.peers.entry(id).or_insert(BLANK);
+        }
+        self.save(known).await
     }
 
     /// Replaces what is known, once that is durable: a peer must never know more than a restart does.
     pub async fn save(&self, known: Known) -> io::Result<()> {
-        if let Some((disk, path)) = self.file.clone() {
+        let has_changed = self.lock().as_ref() != Some(&known);
+        if let Some((disk, path)) = self.file.clone().filter(|_| has_changed) {
             let file = File { checksum: known.checksum(), directories: known.clone() };
             let bytes = serde_json::to_vec(&file).expect("numbers are valid JSON");
             work::blocking_io(move || replace_file(&*disk, &path, &bytes)).await?;

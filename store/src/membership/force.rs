@@ -11,6 +11,8 @@ use std::io;
 
 use openraft::EntryPayload;
 
+use super::Directories;
+use super::bootstrap::own_node;
 use crate::config::Config;
 use crate::raft::log::LogStore;
 use crate::raft::types::{Entry, LogId, MemberNode, Membership, StoredMembership, log_id, term_of};
@@ -19,6 +21,7 @@ use crate::raft::types::{Entry, LogId, MemberNode, Membership, StoredMembership,
 /// false if `me` was the only member already.
 pub(crate) async fn keep_only(
     log: &LogStore,
+    directories: &Directories,
     applied: Option<LogId>,
     applied_membership: &StoredMembership,
     me: u64,
@@ -36,13 +39,9 @@ pub(crate) async fn keep_only(
         members = ids.len(),
         "forcing a new cluster: this member is the only one from now on"
     );
-    let known = membership.get_node(&me).cloned();
-    let node = known.unwrap_or_else(|| MemberNode {
-        name: config.name.clone(),
-        peer_urls: config.peer_urls.clone(),
-        client_urls: config.client_urls.clone(),
-        joining: false,
-    });
+    // First: a leader among them must never pass for one that has come after this directory.
+    directories.note_met(ids.into_iter().filter(|id| *id != me)).await?;
+    let node = membership.get_node(&me).cloned().unwrap_or_else(|| own_node(config));
     let node = MemberNode { joining: false, ..node };
     let alone = Membership::new(vec![[me].into()], BTreeMap::from([(me, node)]))
         .map_err(io::Error::other)?;

@@ -16,8 +16,9 @@ use store_state::failpoint;
 use tokio::time::Instant;
 
 use super::Refusal;
+use super::admission::Origin;
 use super::bootstrap::{other_initial_members, refuse_etcd};
-use super::report::{Published, Report, ask_each};
+use super::report::{Report, ask_each};
 use crate::Error;
 use crate::config::{Config, InitialMember};
 use crate::mvcc::Identity;
@@ -57,7 +58,7 @@ pub(super) async fn join(config: &Config, network: &dyn Network) -> Result<Ident
             tracing::warn!(
                 member = format_args!("{:x}", lost.member_id),
                 "this member has run before, and its data directory is empty; it rejoins under a new ID as soon as \
-                 the other members have a quorum. If they cannot have one, start one of them with --force-new-cluster"
+                 the other members have a quorum. If they cannot have one, force a new cluster on one of them"
             );
         }
         if let Some(leader) = leader {
@@ -79,7 +80,7 @@ async fn gather(config: &Config, network: &dyn Network) -> Result<Vec<Report>, S
     let mut patience = ASK_TIMEOUT * 2;
     while let Ok(Some(outcome)) = tokio::time::timeout(patience, outcomes.next()).await {
         match outcome {
-            Ok(report) if report.answer.members.is_empty() => {
+            Ok(report) if report.applied.is_empty() => {
                 last = format!("{} is in no cluster yet", report.urls.join(","));
             }
             Ok(report) => {
@@ -99,18 +100,14 @@ async fn gather(config: &Config, network: &dyn Network) -> Result<Vec<Report>, S
 /// `replacing` is the member that earlier reports have shown to be lost, which these may not know. It also waives the
 /// comparison with `--initial-cluster`, which may be as old as that member.
 fn decide(config: &Config, reports: &[Report], replacing: Option<u64>) -> Result<Step, String> {
-    let leader_of =
-        |report: &Report| report.answer.standing.as_ref().map(|standing| standing.leader);
-    let newest = reports.iter().max_by_key(|report| {
-        let index = report.answer.standing.as_ref().map(|standing| standing.membership_index);
-        (leader_of(report).is_some_and(|leader| leader != 0), index)
-    });
-    let newest = newest.expect("there is a report");
-    let (cluster_id, members) = (newest.answer.cluster_id, &newest.answer.members);
+    let rank = |report: &&Report| (report.leader().is_some(), report.standing.membership_index);
+    let newest = reports.iter().max_by_key(rank).expect("there is a report");
+    let cluster_id = newest.cluster_id;
+    let members = &newest.applied;
     let has_run = |member: &pb::KnownMember| {
-        let mut ours = reports.iter().filter(|report| report.answer.cluster_id == cluster_id);
+        let mut ours = reports.iter().filter(|report| report.cluster_id == cluster_id);
         (replacing == Some(member.id)
-            || ours.any(|report| report.has_seen_run(member.id, Published::Name)))
+            || ours.any(|report| report.has_seen_run(member.id, Origin::Empty)))
             && !failpoint!(BlankMemberVotes)
     };
     let initial = &config.cluster.initial;
@@ -120,12 +117,9 @@ fn decide(config: &Config, reports: &[Report], replacing: Option<u64>) -> Result
     // In the middle of a replacement both the lost and the new member are listed.
     let me = members.iter().filter(is_me).min_by_key(|member| has_run(member));
     if let Some(lost) = me.filter(|me| has_run(me)) {
-        if reports.iter().all(|report| report.answer.standing.is_none()) {
-            return Err(cannot_replace(lost.id));
-        }
         let leader = members
             .iter()
-            .find(|member| Some(member.id) == leader_of(newest) && member.id != lost.id);
+            .find(|member| Some(member.id) == newest.leader() && member.id != lost.id);
         let lost = Identity { cluster_id, member_id: lost.id };
         return Ok(Step::Replace { lost, leader: leader.map(|leader| leader.peer_urls.clone()) });
     }
@@ -133,7 +127,9 @@ fn decide(config: &Config, reports: &[Report], replacing: Option<u64>) -> Result
         |reason: String| Err(format!("error validating peerURLs {}: {reason}", shown(members)));
     // A start that was killed during its replacement has left no note of that.
     let is_resumed = me.is_some_and(|me| is_replacement(cluster_id, me.id));
-    if replacing.is_none() && !is_resumed {
+    // Only an operator's list can be mistaken. One without names has come from the cluster.
+    let is_of_flags = initial.iter().all(|member| !member.name.is_empty());
+    if replacing.is_none() && !is_resumed && is_of_flags {
         if members.iter().map(|member| &member.peer_urls).collect_set().len() != initial.len() {
             return wrong("member count is unequal".into());
         }
@@ -185,8 +181,6 @@ async fn replace(network: &dyn Network, leader: &[String], lost: Identity) -> Re
     let asking = peer.ask(caller, wire::question(Question::ChangeMembers(change)));
     let Ok(Err(status)) = tokio::time::timeout(ASK_TIMEOUT, asking).await else { return Ok(()) };
     match crate::remote::from_status(status) {
-        // The answer of 0.2.0 to a change that it does not know.
-        Error::Membership(Refusal::NotFound) => Err(cannot_replace(lost.member_id)),
         Error::Membership(Refusal::PeerUrlExists) => Err(format!(
             "member {:x} runs at this member's peer URLs; check --name and --initial-cluster",
             lost.member_id
@@ -196,13 +190,6 @@ async fn replace(network: &dyn Network, leader: &[String], lost: Identity) -> Re
             Ok(())
         }
     }
-}
-
-fn cannot_replace(id: u64) -> String {
-    format!(
-        "member {id:x} has run before, and its data directory is empty. The leader's release cannot replace it: run \
-         `member remove {id:x}` and `member add`, and start this member again"
-    )
 }
 
 fn shown(members: &[pb::KnownMember]) -> String {
@@ -242,17 +229,20 @@ mod tests {
             ..Default::default()
         };
         let members: Vec<_> = members.iter().map(known).collect();
-        let standing = leader.map(|leader| pb::Standing {
-            leader,
+        let standing = pb::Standing {
+            leader: leader.unwrap_or(0),
             logged: members[..logged].to_vec(),
             ..Default::default()
-        });
-        let answer = pb::MembersAnswer { cluster_id: 9, members, standing, storage_version: 0 };
+        };
         let mut config = Config { name: "b".into(), ..Config::default() };
         let initial =
             |name: &str| InitialMember { name: name.into(), peer_urls: vec![name.into()] };
         config.cluster.initial = vec![initial("a"), initial("b")];
-        decide(&config, &[Report { urls: vec!["a".into()], answer }], replacing)
+        decide(
+            &config,
+            &[Report { urls: vec!["a".into()], cluster_id: 9, applied: members, standing }],
+            replacing,
+        )
     }
 
     #[test]
@@ -281,6 +271,5 @@ mod tests {
         let waits = Ok(Step::Replace { lost, leader: None });
         assert_eq!(step_while(None, 1, &members[..2], Some(0)), waits);
         assert_eq!(step_while(Some(2), 2, &[(1, "a", "a"), (2, "b", "")], Some(0)), waits);
-        assert!(step(&members, None).is_err_and(|text| text.contains("`member remove 2`")));
     }
 }

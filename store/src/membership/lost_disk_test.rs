@@ -1,4 +1,4 @@
-//! Tests of members whose data directories are lost, or come from another history.
+//! Tests of members whose data directories are lost.
 
 use std::path::{Path, PathBuf};
 
@@ -9,35 +9,35 @@ use crate::snapshot::snapshot_test::{put, save_as};
 use crate::snapshot::{RestoreOptions, SnapshotFormat, restore};
 use crate::{Failure, InitialState, OpenError};
 
-async fn on_disk() -> TestCluster {
+pub(crate) async fn on_disk() -> TestCluster {
     TestCluster::start(3, Transport::Memory(Memory::default()), true).await
 }
 
-fn dir(cluster: &TestCluster, number: usize) -> PathBuf {
+pub(crate) fn dir(cluster: &TestCluster, number: usize) -> PathBuf {
     cluster.members[number].config.data_dir.clone().expect("the member has files")
 }
 
-fn wipe(cluster: &TestCluster, number: usize) {
+pub(crate) fn wipe(cluster: &TestCluster, number: usize) {
     std::fs::remove_dir_all(dir(cluster, number)).expect("it is removed");
 }
 
-async fn failure(cluster: &TestCluster, number: usize) -> Failure {
+pub(crate) async fn failure(cluster: &TestCluster, number: usize) -> Failure {
     eventually("a failure", || cluster.store(number).failed().borrow().clone()).await
 }
 
 /// Lets many election timeouts pass on the paused clock.
-async fn idle(cluster: &TestCluster) {
+pub(crate) async fn idle(cluster: &TestCluster) {
     tokio::time::sleep(40 * cluster.members[0].config.cluster.election_timeout).await;
 }
 
-async fn until_acquainted(cluster: &TestCluster) {
+pub(crate) async fn until_acquainted(cluster: &TestCluster) {
     let knows_both = |number| {
         cluster.store(number).links.directories.known().is_some_and(|known| known.peers.len() == 2)
     };
     until("known directories", || (0..3).all(knows_both)).await;
 }
 
-fn restore_member(cluster: &TestCluster, number: usize, file: &Path) {
+pub(crate) fn restore_member(cluster: &TestCluster, number: usize, file: &Path) {
     let config = &cluster.members[number].config;
     let options = RestoreOptions {
         name: config.name.clone(),
@@ -94,33 +94,6 @@ async fn a_wiped_member_elects_no_member_that_has_missed_its_whole_life() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wiped_member_is_replaced_and_its_old_directory_stays_out() {
-    let mut cluster = on_disk().await;
-    put(cluster.store(0), "a", "1").await;
-    let lost = cluster.leader().await;
-    let (id, old) = (cluster.id(lost), dir(&cluster, lost).with_extension("old"));
-    cluster.kill(lost).await;
-    std::fs::rename(dir(&cluster, lost), &old).expect("it is moved");
-    cluster.members[lost].config.cluster.state = InitialState::Existing;
-    cluster.open_all().await;
-    let new = cluster.id(lost);
-    assert_ne!(new, id);
-    until("its vote", || {
-        cluster.store(lost).logged_voters().is_some_and(|voters| voters.contains(&new))
-    })
-    .await;
-    assert_eq!(cluster.store(lost).logged_members().len(), 3);
-    assert_eq!(get(cluster.store(lost), "a").await, Some("1".into()));
-
-    cluster.stop(lost).await;
-    wipe(&cluster, lost);
-    std::fs::rename(&old, dir(&cluster, lost)).expect("it is moved");
-    cluster.open(lost).await.expect("it opens");
-    assert_eq!(failure(&cluster, lost).await, Failure::Removed);
-    cluster.stop_all().await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_copy_of_a_running_members_flags_replaces_nothing() {
     let mut cluster = on_disk().await;
     let twin = cluster.add_place(Vec::new());
@@ -134,47 +107,6 @@ async fn a_copy_of_a_running_members_flags_replaces_nothing() {
     let refusal = cluster.open(twin).await.expect_err("it is refused").to_string();
     assert!(refusal.contains("runs at this member's peer URLs"), "{refusal}");
     assert!(cluster.store(0).known_members().iter().any(|member| member.id == id));
-    cluster.stop_all().await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_directory_from_before_a_restore_is_refused_also_if_it_came_from_the_same_snapshot() {
-    let files = crate::scratch::in_memory();
-    let file = files.path().join("backup");
-    let mut cluster = on_disk().await;
-    put(cluster.store(0), "config", "good").await;
-    save_as(cluster.store(0), &file, SnapshotFormat::Coracle).await;
-    for round in 0..2 {
-        until_acquainted(&cluster).await;
-        put(cluster.store(0), "config", "broken").await;
-        cluster.stop_all().await;
-        // The old member runs first, and sees the others restored one by one.
-        cluster.open(2).await.expect("it opens");
-        for number in [0, 1] {
-            restore_member(&cluster, number, &file);
-            cluster.open(number).await.expect("it opens");
-            idle(&cluster).await;
-        }
-        assert_eq!(failure(&cluster, 2).await, Failure::Outsider, "round {round}");
-        cluster.stop(2).await;
-        restore_member(&cluster, 2, &file);
-        cluster.open_all().await;
-        for number in 0..3 {
-            assert_eq!(
-                get(cluster.store(number), "config").await,
-                Some("good".into()),
-                "round {round}"
-            );
-        }
-    }
-
-    // One member is restored again beside its running cluster, and has so forgotten its log.
-    until_acquainted(&cluster).await;
-    cluster.stop(1).await;
-    restore_member(&cluster, 1, &file);
-    cluster.open(1).await.expect("it opens");
-    idle(&cluster).await;
-    assert!(cluster.store(1).is_blank() && !*cluster.store(1).ready().borrow());
     cluster.stop_all().await;
 }
 
@@ -230,34 +162,6 @@ async fn a_killed_member_without_a_quorum_serves_no_older_state() {
     cluster.store(0).best_snapshot(SnapshotFormat::Etcd).await.expect("it needs no quorum");
     cluster.open_all().await;
     cluster.store(0).regain_served_state().await.expect("a quorum tells it");
-    cluster.stop_all().await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_wiped_founder_whose_flags_name_no_peer_ends_at_the_leaders_call() {
-    let mut cluster = TestCluster::start(1, Transport::Memory(Memory::default()), true).await;
-    for _ in 0..2 {
-        let number =
-            cluster.add_place(cluster.members.iter().map(|member| member.named()).collect());
-        cluster
-            .store(0)
-            .member_add(&[cluster.members[number].url.clone()], false)
-            .await
-            .expect("it is added");
-        cluster.open_all().await;
-        until("its vote", || {
-            cluster.store(0).logged_voters().is_some_and(|voters| voters.len() > number)
-        })
-        .await;
-    }
-    until_acquainted(&cluster).await;
-    cluster.kill(0).await;
-    wipe(&cluster, 0);
-    cluster.open(0).await.expect("it has nobody to ask");
-    assert_eq!(failure(&cluster, 0).await, Failure::Outsider);
-    cluster.stop(0).await;
-    let refused = cluster.open(0).await;
-    assert!(matches!(refused, Err(OpenError::Refused(Failure::Outsider))), "{refused:?}");
     cluster.stop_all().await;
 }
 

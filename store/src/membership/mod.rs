@@ -4,12 +4,13 @@
 //! [`rules`] decides which changes are allowed, and [`change`] executes them on the leader. Members
 //! are nodes of Raft's membership, so they are replicated, stored and restored with it.
 //!
-//! An id alone does not make a member. [`directories`] ties it to one data directory, and [`admission`]
-//! decides from the peers' [`report`]s whether a member may take part; [`standing`] runs both.
+//! An id alone does not make a member. [`directories`] ties it to one data directory. From the peers' [`report`]s,
+//! [`admission`] decides whether a member may take part, and [`leaderless`] whether it has to end; [`standing`] runs them.
+//! A member that others have gone on without comes back by [`rejoin`].
 //!
 //! A member that is added as a voter is a Raft learner until it is in sync, and is then promoted
 //! automatically (see [`crate::raft::types::MemberNode::joining`]). Clients see an unstarted voter,
-//! as in etcd, where it would count for the quorum immediately.
+//! as in etcd, and from its start to its promotion a learner.
 
 mod admission;
 mod bootstrap;
@@ -19,8 +20,10 @@ mod directories;
 mod force;
 pub(crate) mod ids;
 mod join;
+mod leaderless;
 #[cfg(test)]
-mod lost_disk_test;
+pub(crate) mod lost_disk_test;
+mod rejoin;
 mod report;
 mod requests;
 mod rules;

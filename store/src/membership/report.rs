@@ -9,6 +9,7 @@ use store_proto::peer as pb;
 use store_proto::peer::question::Question;
 use tonic::Status;
 
+use super::admission::Origin;
 use super::directories::BLANK;
 use crate::peer::wire::{self, expect_answer};
 use crate::peer::{CallerIdentity, Network};
@@ -18,53 +19,37 @@ use crate::{Embedded, Member};
 #[derive(Clone, Debug)]
 pub(super) struct Report {
     pub urls: Vec<String>,
-    pub answer: pb::MembersAnswer,
-}
-
-/// The sign in a member list that a member has run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Published {
-    Name,
-    /// For restored members, which have their names from the beginning.
-    ClientUrls,
-}
-
-impl Published {
-    fn shows_in(self, member: &pb::KnownMember) -> bool {
-        match self {
-            Self::Name => !member.name.is_empty(),
-            Self::ClientUrls => !member.client_urls.is_empty(),
-        }
-    }
+    pub cluster_id: u64,
+    /// The members that the reporter has applied.
+    pub applied: Vec<pb::KnownMember>,
+    pub standing: pb::Standing,
 }
 
 impl Report {
-    /// True if this is the answer at one of `urls`.
-    pub fn is_from(&self, urls: &[String]) -> bool {
-        self.urls.iter().any(|url| urls.contains(url))
-    }
-
-    /// The members by the reporter's log, committed or not. 0.2.0 tells only those that it has applied.
+    /// The members by the reporter's log, committed or not.
     pub fn logged(&self) -> &[pb::KnownMember] {
-        self.answer.standing.as_ref().map_or(&self.answer.members, |standing| &standing.logged)
+        &self.standing.logged
     }
 
     pub fn voters(&self) -> impl Iterator<Item = &pb::KnownMember> {
         voters_among(self.logged())
     }
 
-    /// Term and index of the reporter's last entry.
-    pub fn last(&self) -> (u64, u64) {
-        let last = self.answer.standing.as_ref().and_then(|standing| standing.last);
-        last.map_or((0, 0), |last| (last.term, last.index))
+    pub fn lists(&self, id: u64) -> bool {
+        self.logged().iter().any(|member| member.id == id)
     }
 
-    /// True if the reporter has applied a leader's entry.
-    pub fn has_history(&self, published: Published) -> bool {
-        match &self.answer.standing {
-            Some(standing) => standing.has_history,
-            None => self.answer.members.iter().any(|member| published.shows_in(member)),
-        }
+    pub fn is_of_voter(&self) -> bool {
+        self.voters().any(|voter| voter.id == self.standing.member_id)
+    }
+
+    pub fn leader(&self) -> Option<u64> {
+        Some(self.standing.leader).filter(|leader| *leader != 0)
+    }
+
+    /// Term and index of the reporter's last entry.
+    pub fn last(&self) -> (u64, u64) {
+        self.standing.last.map_or((0, 0), |last| (last.term, last.index))
     }
 
     /// The directory that the reporter knows behind the member `id`, which may be itself.
@@ -74,11 +59,11 @@ impl Report {
     }
 
     /// True if the reporter knows that the member `id` has had a log.
-    pub fn has_seen_run(&self, id: u64, published: Published) -> bool {
+    pub fn has_seen_run(&self, id: u64, origin: Origin) -> bool {
         // Its removal may be logged and not yet applied.
-        let mut members = self.logged().iter().chain(&self.answer.members);
+        let mut members = self.logged().iter().chain(&self.applied);
         self.directory_of(id).is_some()
-            || members.any(|member| member.id == id && published.shows_in(member))
+            || members.any(|member| member.id == id && origin.shows_run(member))
     }
 }
 
@@ -97,7 +82,10 @@ pub(super) async fn ask(
         peer.ask(CallerIdentity::ANONYMOUS, wire::question(Question::Members(pb::Members {})));
     let answer = tokio::time::timeout(timeout, asking).await;
     let answer = answer.map_err(|_| Status::deadline_exceeded("the member does not answer"))??;
-    Ok(Report { urls: urls.to_vec(), answer: expect_answer!(answer, Members)? })
+    let pb::MembersAnswer { cluster_id, members, standing, .. } = expect_answer!(answer, Members)?;
+    let standing =
+        standing.ok_or_else(|| Status::unimplemented("the member is older than 0.3.0"))?;
+    Ok(Report { urls: urls.to_vec(), cluster_id, applied: members, standing })
 }
 
 /// Asks several members at once. The outcomes come as they arrive, each failure with its URLs.
@@ -121,13 +109,11 @@ impl Embedded {
         let (last, logged) = self.log.last_membership();
         let logged = logged.as_ref().unwrap_or(applied.membership());
         let directories = &self.links.directories;
+        let me = identity.member_id;
+        let directory_of = |id| if id == me { directories.own() } else { directories.of_peer(id) };
         let listed = |member: Member| pb::KnownMember {
             is_joining: logged.get_node(&member.id).is_some_and(|node| node.joining),
-            directory: if member.id == identity.member_id {
-                directories.own().unwrap_or(BLANK)
-            } else {
-                directories.of_peer(member.id).unwrap_or(BLANK)
-            },
+            directory: directory_of(member.id).unwrap_or(BLANK),
             id: member.id,
             name: member.name,
             peer_urls: member.peer_urls,
@@ -146,8 +132,9 @@ impl Embedded {
                 is_admitted: self.is_admitted(),
                 last: last.as_ref().map(wire::put_log_id),
                 logged: list(logged),
-                membership_index: applied.log_id().as_ref().map_or(0, |log_id| log_id.index),
+                membership_index: self.membership_index(),
                 leader: self.leader().unwrap_or(0),
+                former: directories.former(logged),
             }),
         }
     }

@@ -25,7 +25,7 @@ pub(super) fn members_of(membership: &Membership) -> Vec<Member> {
         name: node.name.clone(),
         peer_urls: node.peer_urls.clone(),
         client_urls: node.client_urls.clone(),
-        is_learner: super::is_learner(membership, *id),
+        is_learner: super::is_learner(membership, *id) || node.joining && !node.name.is_empty(),
     };
     membership.nodes().map(member).collect()
 }
@@ -36,18 +36,25 @@ impl Embedded {
         members_of(self.published.membership.load().membership())
     }
 
-    /// The members by the last membership in this member's log, committed or not.
-    pub fn logged_members(&self) -> Vec<Member> {
-        let (_, logged) = self.log.last_membership();
-        logged.as_ref().map_or_else(|| self.known_members(), members_of)
+    /// The log index of the membership that this member has applied.
+    pub(super) fn membership_index(&self) -> u64 {
+        self.published.membership.load().log_id().as_ref().map_or(0, |log_id| log_id.index)
     }
 
-    /// The voters of the last membership in this member's log, committed or not; `None` during a change
-    /// of voters. Final after [`Embedded::shutdown`].
-    pub fn logged_voters(&self) -> Option<Vec<u64>> {
+    /// The last membership in this member's log, committed or not.
+    pub(super) fn logged(&self) -> Membership {
         let (_, logged) = self.log.last_membership();
-        let applied = self.published.membership.load();
-        let membership = logged.as_ref().unwrap_or(applied.membership());
+        logged.unwrap_or_else(|| self.published.membership.load().membership().clone())
+    }
+
+    /// The members by this member's log, committed or not.
+    pub fn logged_members(&self) -> Vec<Member> {
+        members_of(&self.logged())
+    }
+
+    /// The voters among them; `None` during a change of voters. Final after [`Embedded::shutdown`].
+    pub fn logged_voters(&self) -> Option<Vec<u64>> {
+        let membership = self.logged();
         (membership.get_joint_config().len() == 1).then(|| membership.voter_ids().collect())
     }
 
@@ -138,6 +145,17 @@ impl Embedded {
                 () = tokio::time::sleep(self.request_timeout()) => Err(Refusal::TransferTimedOut.into()),
             }
         })
+    }
+
+    /// Returns once a member that was added as a voter has its vote.
+    pub(crate) async fn until_promoted(&self) {
+        let is_joining = || {
+            let applied = self.published.membership.load();
+            applied.membership().get_node(&self.member_id()).is_some_and(|node| node.joining)
+        };
+        while is_joining() {
+            tokio::time::sleep(self.config.cluster.heartbeat_interval).await;
+        }
     }
 
     /// Publishes this member's name and client URLs, unless the cluster knows them.

@@ -8,9 +8,11 @@
 //!
 //! Admission is not saved: a member that is still blank at its next start asks again.
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use futures::StreamExt;
 use openraft::async_runtime::watch::WatchReceiver;
 use store_proto::peer as pb;
@@ -21,15 +23,15 @@ use tonic::Status;
 use super::admission::{Origin, Subject, Verdict};
 use super::bootstrap::{founders, other_initial_members};
 use super::directories::{BLANK, Known};
+use super::leaderless::Leaderless;
 use super::report::{Report, ask_each, voters_among};
 use crate::Embedded;
 use crate::failure::Failure;
-use crate::peer::CallerIdentity;
 use crate::raft::types::term_of;
 use crate::tracked::spawn_until;
 
 /// The pause between two surveys begins with a heartbeat, and doubles up to so many election timeouts. A peer
-/// that is down, or runs 0.2.0, is asked at that rate for as long as its directory is unknown.
+/// that is down is asked at that rate for as long as its directory is unknown.
 const LONGEST_PAUSE_ELECTIONS: u32 = 5;
 /// Timeout of a report: a connection's own, and as much for the answer.
 const REPORT_TIMEOUT: Duration = store_client::CONNECT_TIMEOUT.saturating_mul(2);
@@ -37,22 +39,12 @@ const REPORT_TIMEOUT: Duration = store_client::CONNECT_TIMEOUT.saturating_mul(2)
 /// The admission of a blank member, for this process.
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
-    /// `Some` once admitted: the least term and index of a candidate's log.
-    floor: Mutex<Option<(u64, u64)>>,
+    /// Set once admitted: the least term and index of a candidate's log.
+    floor: OnceLock<(u64, u64)>,
     /// Notified when a call was refused. Its caller runs, so another survey may settle the matter.
     refused: Notify,
-    /// The id and the directory of a leader that has met another directory in this lone member's place.
-    claimant: OnceLock<(u64, u64)>,
-}
-
-impl Admission {
-    fn floor(&self) -> Option<(u64, u64)> {
-        *self.floor.lock().expect("no code panics while it holds the admission")
-    }
-
-    fn grant(&self, floor: (u64, u64)) {
-        *self.floor.lock().expect("no code panics while it holds the admission") = Some(floor);
-    }
+    /// The members of the last leader with this cluster id that was refused, with their peer URLs.
+    pub(super) callers: ArcSwap<BTreeMap<u64, Vec<String>>>,
 }
 
 impl Embedded {
@@ -66,12 +58,20 @@ impl Embedded {
         !self.has_history() && self.log.last().is_none_or(|last| term_of(&last) == 0)
     }
 
-    pub(crate) fn is_admitted(&self) -> bool {
-        !self.is_blank() || self.admission.floor().is_some() || failpoint!(BlankMemberVotes)
+    /// True if this member is blank, and was not restored either.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.is_blank() && self.origin() == Origin::Empty
     }
 
-    /// Refuses entries and snapshots until this member is admitted.
+    pub(crate) fn is_admitted(&self) -> bool {
+        !self.is_blank() || self.admission.floor.get().is_some() || failpoint!(BlankMemberVotes)
+    }
+
+    /// Refuses entries and snapshots until this member is admitted, and while no other can lead.
     pub(crate) fn check_admitted(&self) -> Result<(), Status> {
+        if self.is_only_voter() {
+            return Err(Status::failed_precondition("the member is the only voter of its history"));
+        }
         if self.is_admitted() {
             return Ok(());
         }
@@ -88,41 +88,12 @@ impl Embedded {
         if last != (0, 0) {
             self.check_admitted()?;
         }
-        if self.is_blank() && self.admission.floor().is_some_and(|floor| last < floor) {
+        if self.is_blank() && self.admission.floor.get().is_some_and(|floor| last < *floor) {
             return Err(Status::unavailable(
                 "the member has no log, and knows of a longer one than the candidate's",
             ));
         }
         Ok(())
-    }
-
-    /// Takes note of a leader whose entries were refused.
-    ///
-    /// The founder of a cluster that grew later has no peer in its flags. With an empty disk it has nobody to
-    /// ask, and founds the cluster again. Only the real leader's call tells it.
-    pub(crate) fn note_refused_leader(&self, leader: &CallerIdentity) {
-        let identity = self.published.identity;
-        let is_meant = leader.cluster_id == identity.cluster_id && leader.to == identity.member_id;
-        // A member that has had peers has a directory id, and a restored one is meant to be alone.
-        let is_new = self.links.directories.own() == Some(BLANK) && self.origin() == Origin::Empty;
-        if let (Some(directory), Some(_)) = (leader.directory, leader.to_directory)
-            && is_meant
-            && is_new
-            && self.known_members().iter().map(|member| member.id).eq([identity.member_id])
-        {
-            self.admission.claimant.get_or_init(|| (leader.from, directory));
-            self.admission.refused.notify_one();
-        }
-    }
-
-    /// Ends a lone member that a leader has claimed. The note makes later starts fail before they serve.
-    async fn end_if_claimed(&self) {
-        let Some(claimant) = self.admission.claimant.get() else { return };
-        let known = Known { own: BLANK, peers: [*claimant].into() };
-        if let Err(error) = self.links.directories.save(known).await {
-            tracing::warn!(%error, "cannot note that this directory is refused");
-        }
-        self.end_with(Failure::Outsider);
     }
 
     /// True once a restart would find that this member has a log. Until then it must not publish its name.
@@ -162,7 +133,8 @@ impl Embedded {
 
     /// One step. Returns true if another is due without a change of the cluster.
     async fn keep_standing(&self) -> bool {
-        let members = self.report().standing.map(|own| own.logged).unwrap_or_default();
+        let own = self.report().standing.unwrap_or_default();
+        let members = &own.logged;
         let me = self.member_id();
         let (peers, voters): (Vec<Vec<String>>, Vec<pb::KnownMember>) = if members.is_empty() {
             (other_initial_members(&self.config), founders(&self.config, self.published.identity))
@@ -170,12 +142,11 @@ impl Embedded {
             let others = members.iter().filter(|member| member.id != me);
             (
                 others.map(|other| other.peer_urls.clone()).collect(),
-                voters_among(&members).cloned().collect(),
+                voters_among(members).cloned().collect(),
             )
         };
         if peers.is_empty() {
-            self.admission.grant((0, 0));
-            self.end_if_claimed().await;
+            self.admission.floor.get_or_init(|| (0, 0));
             return false;
         }
         let subject = Subject { identity: self.published.identity, voters: &voters };
@@ -186,7 +157,7 @@ impl Embedded {
         if !self.has_history() {
             return false;
         }
-        let kept = self.keep_directories(&subject, &members, peers).await;
+        let kept = self.keep_directories(&subject, &own, peers).await;
         kept.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot note the members' data directories");
             true
@@ -195,12 +166,14 @@ impl Embedded {
 
     async fn seek_admission(&self, subject: &Subject<'_>, peers: Vec<Vec<String>>) {
         let origin = self.origin();
-        let is_admitted = |reports: &[Report]| {
-            matches!(subject.judge_blank(origin, reports), Verdict::Admitted { .. })
-        };
+        let judge = |reports: &[Report]| subject.judge_blank(origin, reports);
+        let is_admitted = |reports: &[Report]| matches!(judge(reports), Verdict::Admitted { .. });
         let reports = self.survey(peers, &is_admitted).await;
-        let failure = match subject.judge_blank(origin, &reports) {
-            Verdict::Admitted { floor } => return self.admission.grant(floor),
+        let failure = match judge(&reports) {
+            Verdict::Admitted { floor } => {
+                self.admission.floor.get_or_init(|| floor);
+                return;
+            }
             Verdict::Wait => None,
             Verdict::Forgotten => Some(Failure::Forgotten(subject.identity.member_id)),
             Verdict::Outsider => Some(Failure::Outsider),
@@ -227,7 +200,7 @@ impl Embedded {
         match self.log.purged_index() {
             None => Origin::Empty,
             Some(0) => Origin::Restored,
-            Some(_) => Origin::Etcd,
+            Some(_) => Origin::Converted,
         }
     }
 
@@ -236,17 +209,16 @@ impl Embedded {
     async fn keep_directories(
         &self,
         subject: &Subject<'_>,
-        members: &[pb::KnownMember],
-        peers: Vec<Vec<String>>,
+        own: &pb::Standing,
+        mut peers: Vec<Vec<String>>,
     ) -> std::io::Result<bool> {
+        let members = &own.logged;
         let directories = &self.links.directories;
         let me = subject.identity.member_id;
         if directories.own() == Some(BLANK) {
             // A power loss must not leave the id without the log for which it stands.
             self.log.sync().await?;
-            directories
-                .save(Known { own: rand::random::<u64>().max(1), ..Known::default() })
-                .await?;
+            directories.save(Known::drawn()).await?;
         }
         let is_open = || {
             let is_unknown = |member: &pb::KnownMember| {
@@ -257,35 +229,43 @@ impl Embedded {
         if !is_open() {
             return Ok(false);
         }
+        if self.leader().is_none() {
+            peers = self.peers_and_callers();
+        }
         let reports = self.survey(peers, &|_| false).await;
         let Some(mut known) = directories.known().or_else(|| told_by_peers(subject, &reports))
         else {
             return Ok(true);
         };
+        // The member may have caught up during the survey.
+        let is_current = own.membership_index == self.membership_index();
         if self.leader().is_none()
-            && subject.is_outsider(&known, &reports)
+            && is_current
+            && let Some(failure) = (Leaderless { subject, own, known: &known }).judge(&reports)
             && !failpoint!(OldDirectoryAccepted)
         {
-            self.end_with(Failure::Outsider);
+            if failure == Failure::Removed {
+                self.links.note_removed();
+            } else {
+                self.end_with(failure);
+            }
             return Ok(false);
         }
         for report in &reports {
-            if let Some(standing) = &report.answer.standing
-                && let Some(directory) = report.directory_of(standing.member_id)
-                && !subject.is_foreign(&known, report)
+            let id = report.standing.member_id;
+            if let Some(directory) = report.directory_of(id)
+                && members.iter().any(|member| member.id == id && id != me)
+                && !known.is_foreign(subject.identity, report)
             {
-                known.peers.insert(standing.member_id, directory);
+                known.peers.insert(id, directory);
             }
         }
-        known.peers.retain(|id, _| *id != me && members.iter().any(|member| member.id == *id));
-        if directories.known().as_ref() != Some(&known) {
-            directories.save(known).await?;
-        }
+        directories.save(known).await?;
         Ok(is_open())
     }
 
     /// Asks `peers`, and the further members that those of this cluster name, until the reports `suffice`.
-    async fn survey(
+    pub(super) async fn survey(
         &self,
         mut peers: Vec<Vec<String>>,
         suffice: &(dyn Fn(&[Report]) -> bool + Sync),
@@ -300,7 +280,7 @@ impl Embedded {
             while let Some(outcome) = outcomes.next().await {
                 let Ok(report) = outcome else { continue };
                 let named = report.logged().iter().filter(|member| {
-                    report.answer.cluster_id == identity.cluster_id
+                    report.cluster_id == identity.cluster_id
                         && member.id != identity.member_id
                         && !member.peer_urls.iter().any(|url| asked.contains(url))
                         && !peers.contains(&member.peer_urls)
@@ -320,8 +300,7 @@ impl Embedded {
 
 /// The start of a new file in place of a damaged one: the id by which a peer knows this directory.
 fn told_by_peers(subject: &Subject<'_>, reports: &[Report]) -> Option<Known> {
-    let mut ours =
-        reports.iter().filter(|report| report.answer.cluster_id == subject.identity.cluster_id);
+    let mut ours = reports.iter().filter(|report| report.cluster_id == subject.identity.cluster_id);
     let own = ours.find_map(|report| report.directory_of(subject.identity.member_id))?;
     Some(Known { own, ..Known::default() })
 }

@@ -4,7 +4,7 @@
 //! openraft's `stream_append`, whose own task costs two more wake-ups for each request, and which
 //! answers all of them.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::task::{Poll, ready};
 
 use futures::future::BoxFuture;
@@ -16,6 +16,7 @@ use openraft::storage::RaftLogReader;
 use store_proto::peer as pb;
 use tonic::Status;
 
+use super::contradiction::refusal;
 use super::handler::stopped;
 use super::wire;
 use crate::Embedded;
@@ -33,8 +34,9 @@ pub(super) fn outcomes(
     store: Weak<Embedded>,
     requests: BoxStream<'static, pb::AppendRequest>,
 ) -> BoxStream<'static, Outcome> {
+    let mut reached = None;
     let submitted = requests.filter_map(move |request| {
-        future::ready(store.upgrade().and_then(|store| submit(&store, request)))
+        future::ready(store.upgrade().and_then(|store| submit(&store, request, &mut reached)))
     });
     let mut outcomes = submitted.buffered(IN_FLIGHT).boxed();
     let mut ended = false;
@@ -50,10 +52,25 @@ pub(super) fn outcomes(
 }
 
 /// Starts a request, and returns the wait for its outcome; `None` for a notice.
-fn submit(store: &Embedded, request: pb::AppendRequest) -> Option<BoxFuture<'static, Outcome>> {
+fn submit(
+    store: &Arc<Embedded>,
+    mut request: pb::AppendRequest,
+    reached: &mut Option<pb::LogId>,
+) -> Option<BoxFuture<'static, Outcome>> {
+    if let Ok(vote) = wire::take_vote(request.vote)
+        && store.append_contradicts(&vote, &request)
+    {
+        store.refuse_leader(vote);
+        let store = Arc::clone(store);
+        return Some(Box::pin(async move {
+            store.end_if_outvoted(vote).await;
+            Err(refusal())
+        }));
+    }
     if request.is_confirmation {
         return Some(confirm(store.log.clone(), request.vote).boxed());
     }
+    limit_commit(&store.log, &mut request, reached);
     let is_notice = request.is_notice;
     // The first poll queues the request for the core. Put off by the task's budget, it could be
     // overtaken by the next request.
@@ -65,6 +82,23 @@ fn submit(store: &Embedded, request: pb::AppendRequest) -> Option<BoxFuture<'sta
         Some(outcome) => Some(future::ready(outcome).boxed()),
         None => Some(appending),
     }
+}
+
+/// Lowers the commit of `request` to an entry that the log will have. openraft would keep a higher one, even from a
+/// leader that it refuses, and apply it to the entries of a later leader with another history.
+///
+/// `reached` is the end of the stream's last request, which may still wait for the core, if the log takes that request.
+fn limit_commit(log: &LogStore, request: &mut pb::AppendRequest, reached: &mut Option<pb::LogId>) {
+    let own_term = log.vote().map_or(0, |vote| vote.leader_id.term);
+    let is_current = request.vote.is_some_and(|vote| vote.term >= own_term);
+    let fits = request.previous.is_none_or(|previous| {
+        *reached == Some(previous) || log.may_have_held(&wire::take_log_id(previous))
+    });
+    let end = request.entries.last().map(wire::id_of).or(request.previous);
+    *reached = end.filter(|_| is_current && fits);
+    request.commit = request.commit.and_then(|commit| {
+        reached.map(|reached| if reached.index < commit.index { reached } else { commit })
+    });
 }
 
 async fn append(raft: Raft<TypeConfig, StateMachine>, request: pb::AppendRequest) -> Outcome {

@@ -35,23 +35,23 @@ async fn callers_of_other_clusters_are_refused() {
         ..CallerIdentity::ANONYMOUS
     };
     let good = || Some(client_tls(false));
-    ask(&cluster, good(), caller).await.expect("a member is answered");
+    ask(&cluster, good(), caller.clone()).await.expect("a member is answered");
 
-    let other = CallerIdentity { cluster_id: caller.cluster_id ^ 1, ..caller };
+    let other = CallerIdentity { cluster_id: caller.cluster_id ^ 1, ..caller.clone() };
     let refused = ask(&cluster, good(), other).await.expect_err("it is refused");
     assert_eq!(refused.code(), Code::FailedPrecondition);
     assert!(refused.message().starts_with("cluster ID mismatch"), "{refused}");
 
-    let wrong = CallerIdentity { to: caller.to ^ 1, ..caller };
+    let wrong = CallerIdentity { to: caller.to ^ 1, ..caller.clone() };
     let refused = ask(&cluster, good(), wrong).await.expect_err("it is refused");
     assert!(refused.message().starts_with("member ID mismatch"), "{refused}");
 
-    let removed = CallerIdentity { from: caller.from ^ 1, membership: 0, ..caller };
+    let removed = CallerIdentity { from: caller.from ^ 1, membership: 0, ..caller.clone() };
     let refused = ask(&cluster, good(), removed).await.expect_err("it is refused");
     assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, super::REMOVED));
 
     for tls in [Some(client_tls(true)), None] {
-        let refused = ask(&cluster, tls, caller).await.expect_err("it is refused");
+        let refused = ask(&cluster, tls, caller.clone()).await.expect_err("it is refused");
         // The TLS handshake fails on either side.
         let codes = [Code::Unavailable, Code::Unknown, Code::Cancelled];
         assert!(codes.contains(&refused.code()), "{refused}");

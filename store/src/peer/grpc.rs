@@ -154,6 +154,7 @@ impl Peer for Remote {
         question: pb::Question,
     ) -> Result<pb::Answer, Status> {
         let mut client = self.calls.clone();
+        let caller = CallerIdentity { members: None, ..caller };
         Ok(client.ask(with_identity(caller, question)).await?.into_inner())
     }
 

@@ -15,6 +15,7 @@ use tonic::Status;
 
 use super::forward::Outcome;
 use super::identity::{CallerIdentity, LocalIdentity, put_voters, says_removed};
+use super::install::install;
 use super::network::Responses;
 use super::{appends, pieces, wire};
 use crate::Embedded;
@@ -79,12 +80,9 @@ impl PeerHandler {
         caller: CallerIdentity,
         requests: BoxStream<'static, Result<pb::AppendRequest, Status>>,
     ) -> Result<Responses, Status> {
-        let store = self.authorize(&caller).inspect_err(|_| {
-            if let Ok(store) = self.store() {
-                store.note_refused_leader(&caller);
-            }
-        })?;
-        store.check_admitted()?;
+        let store = self.store()?;
+        let admitted = self.authorize(&caller).and_then(|_| store.check_admitted());
+        admitted.inspect_err(|_| store.note_refused_leader(&caller))?;
         let (received, sent) =
             (store.links.traffic.with(caller.from), store.links.traffic.with(caller.from));
         // Ends when the stream breaks, and when the member stops.
@@ -128,10 +126,13 @@ impl PeerHandler {
         let reserve = store.published.space.reserve();
         let file = Some(received.file)
             .filter(|file| reserve.is_none_or(|reserve| reserve.fits_snapshot(file.bytes())));
-        let (raft, vote) = (store.raft.clone(), received.vote);
+        let vote = received.vote;
+        store.check_snapshot(vote, snapshot.meta.last_log_id).await?;
+        let raft = store.raft.clone();
+        let log = store.log.clone();
         // The installation goes on if the caller leaves.
         let installing = base::task::spawn_for_result(async move {
-            let installed = raft.install_full_snapshot(vote, snapshot).await;
+            let installed = install(&raft, &log, vote, snapshot).await;
             drop(under_way);
             // Removing a large file takes long. Work that cannot run is dropped here.
             drop(crate::work::blocking(move || drop(file)).await);

@@ -1,7 +1,8 @@
 //! Identity of callers on the peer port. Every call names its cluster, sender and receiver, and is
 //! checked, as in etcd.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use store_state::failpoint;
 use tonic::metadata::{MetadataMap, MetadataValue};
@@ -13,6 +14,7 @@ const TO: &str = "to";
 const MEMBERSHIP: &str = "membership";
 const DIRECTORY: &str = "directory";
 const TO_DIRECTORY: &str = "to-directory";
+const MEMBERS: &str = "members-bin";
 /// In a refusal as removed: the voters of the membership that lacks the caller.
 const VOTERS: &str = "voters";
 
@@ -20,7 +22,7 @@ const VOTERS: &str = "voters";
 pub(crate) const REMOVED: &str = "the member has been permanently removed from the cluster";
 
 /// The identity that a caller sends along.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CallerIdentity {
     /// 0: unknown, from a member that is about to join.
     pub cluster_id: u64,
@@ -30,10 +32,13 @@ pub struct CallerIdentity {
     /// Log index of the caller's effective membership, if that contains the caller; otherwise the
     /// greatest number.
     pub membership: u64,
-    /// The id of the caller's data directory. Release 0.2.0 names none.
+    /// The id of the caller's data directory, unless that is unknown.
     pub directory: Option<u64>,
     /// The directory that the caller has met behind `to`.
     pub to_directory: Option<u64>,
+    /// The peer URLs of the caller's members, by id, for a callee that knows none of them. Only appends have them, and
+    /// none up to release 0.3.0.
+    pub members: Option<Arc<BTreeMap<u64, Vec<String>>>>,
 }
 
 /// The identity of the called member.
@@ -52,8 +57,15 @@ pub(crate) struct LocalIdentity {
 
 impl CallerIdentity {
     /// A caller that is in no cluster, and may only ask for the members.
-    pub const ANONYMOUS: Self =
-        Self { cluster_id: 0, from: 0, to: 0, membership: 0, directory: None, to_directory: None };
+    pub const ANONYMOUS: Self = Self {
+        cluster_id: 0,
+        from: 0,
+        to: 0,
+        membership: 0,
+        directory: None,
+        to_directory: None,
+        members: None,
+    };
 
     pub fn put(&self, metadata: &mut MetadataMap) {
         let fields = [
@@ -70,6 +82,10 @@ impl CallerIdentity {
             let value = MetadataValue::try_from(text).expect("hexadecimal digits are ASCII");
             metadata.insert(name, value);
         }
+        if let Some(members) = &self.members {
+            let json = serde_json::to_vec(&**members).expect("numbers and URLs are valid JSON");
+            metadata.insert_bin(MEMBERS, MetadataValue::from_bytes(&json));
+        }
     }
 
     pub fn take(metadata: &MetadataMap) -> Result<Self, Status> {
@@ -80,6 +96,7 @@ impl CallerIdentity {
             })
         };
         let optional = |name| metadata.contains_key(name).then(|| field(name)).transpose();
+        let members = metadata.get_bin(MEMBERS).and_then(|value| value.to_bytes().ok());
         Ok(Self {
             cluster_id: field(CLUSTER)?,
             from: field(FROM)?,
@@ -87,6 +104,7 @@ impl CallerIdentity {
             membership: field(MEMBERSHIP)?,
             directory: optional(DIRECTORY)?,
             to_directory: optional(TO_DIRECTORY)?,
+            members: members.and_then(|json| serde_json::from_slice(&json).ok()).map(Arc::new),
         })
     }
 
@@ -111,8 +129,9 @@ impl CallerIdentity {
         }
         let differ =
             |one: Option<u64>, other| one.zip(other).is_some_and(|(one, other)| one != other);
+        let is_removed = !local.knows_caller && self.membership < local.membership;
         let is_mismatch = differ(self.to_directory, local.directory)
-            || differ(self.directory, local.callers_directory);
+            || !is_removed && differ(self.directory, local.callers_directory);
         let bugs = [failpoint!(OldDirectoryAccepted), failpoint!(BlankMemberVotes)];
         if is_mismatch && !bugs.contains(&true) {
             return Err(Status::failed_precondition(format!(
@@ -121,7 +140,7 @@ impl CallerIdentity {
                 self.from, local.member_id
             )));
         }
-        if !local.knows_caller && self.membership < local.membership {
+        if is_removed {
             return Err(Status::new(Code::PermissionDenied, REMOVED));
         }
         Ok(())
@@ -164,6 +183,7 @@ mod tests {
         membership: 10,
         directory: Some(20),
         to_directory: Some(30),
+        members: None,
     };
     const LOCAL: LocalIdentity = LocalIdentity {
         cluster_id: 1,
@@ -176,7 +196,8 @@ mod tests {
 
     #[test]
     fn an_identity_survives_the_wire() {
-        let caller = CallerIdentity { cluster_id: u64::MAX, ..CALLER };
+        let members = Some(Arc::new([(u64::MAX, vec!["unix:///ä b".to_owned()])].into()));
+        let caller = CallerIdentity { cluster_id: u64::MAX, members, ..CALLER };
         let mut metadata = MetadataMap::new();
         caller.put(&mut metadata);
         assert_eq!(CallerIdentity::take(&metadata).expect("the caller is whole"), caller);
@@ -214,7 +235,7 @@ mod tests {
             (CallerIdentity { to: 0, ..CALLER }, LOCAL, None),
             (CallerIdentity { cluster_id: 9, ..CALLER }, LOCAL, Some("cluster ID mismatch")),
             (CallerIdentity { to: 4, ..CALLER }, LOCAL, Some("member ID mismatch")),
-            // Release 0.2.0, and members that have not met.
+            // Members that have not met.
             (CallerIdentity { directory: None, to_directory: None, ..CALLER }, LOCAL, None),
             (CALLER, LocalIdentity { callers_directory: None, ..LOCAL }, None),
             (

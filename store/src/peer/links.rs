@@ -1,6 +1,6 @@
 //! Connections to the other members.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -39,6 +39,8 @@ pub(crate) struct Links {
 #[derive(Default)]
 struct Known {
     membership: Arc<StoredMembership>,
+    /// The peer URLs in `membership`, by id.
+    urls: Arc<BTreeMap<u64, Vec<String>>>,
     peers: HashMap<u64, (Vec<String>, Arc<dyn Peer>)>,
     /// Members that take this one for removed. Ids are never reused, so that is final.
     refusers: BTreeSet<u64>,
@@ -89,6 +91,8 @@ impl Links {
             membership.membership().get_node(id).is_some_and(|node| node.peer_urls == *urls)
         });
         self.contacts.retain(|id| membership.membership().get_node(&id).is_some());
+        let urls = membership.nodes().map(|(id, node)| (*id, node.peer_urls.clone()));
+        known.urls = Arc::new(urls.collect());
         known.membership = membership;
     }
 
@@ -128,6 +132,7 @@ impl Links {
             membership: own_membership_index(&known.membership, self.identity.member_id),
             directory: self.directories.own(),
             to_directory: self.directories.of_peer(id),
+            members: Some(Arc::clone(&known.urls)),
         };
         let node = known.membership.membership().get_node(&id);
         let urls = node.map_or(urls, |node| &node.peer_urls).to_vec();
@@ -175,7 +180,7 @@ impl Links {
         let voters: Vec<u64> = known.membership.voter_ids().collect();
         if is_outvoted(&voters, &known.refusers) {
             self.note_removed();
-        } else if known.refusers.len() > before {
+        } else if known.refusers.len() > before && !*self.removed.borrow() {
             tracing::warn!(
                 "members {:x?} go on without this one, but are a minority: this member stays",
                 known.refusers
@@ -220,8 +225,7 @@ mod tests {
             Identity { cluster_id: 9, member_id: 1 },
             Directories::in_memory(),
         );
-        let nodes =
-            std::collections::BTreeMap::from([1, 2, 3].map(|id| (id, MemberNode::default())));
+        let nodes = BTreeMap::from([1, 2, 3].map(|id| (id, MemberNode::default())));
         let membership = Membership::new(vec![[1, 2, 3].into()], nodes).expect("voters have nodes");
         links.follow(Arc::new(StoredMembership::new(Some(log_id(2, 7)), membership)));
         let refusal = Status::permission_denied(crate::peer::REMOVED);
@@ -233,7 +237,7 @@ mod tests {
 
     #[test]
     fn only_members_send_an_index() {
-        let nodes = std::collections::BTreeMap::from([(1, MemberNode::default())]);
+        let nodes = BTreeMap::from([(1, MemberNode::default())]);
         let membership = Membership::new(vec![[1].into()], nodes).expect("the voter has a node");
         let stored = StoredMembership::new(Some(log_id(2, 7)), membership);
         assert_eq!(own_membership_index(&stored, 1), 7);

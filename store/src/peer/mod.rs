@@ -23,6 +23,9 @@ mod confirm;
 #[cfg(test)]
 mod conformance_test;
 mod contact;
+mod contradiction;
+#[cfg(test)]
+mod contradiction_test;
 #[cfg(test)]
 mod fast_failover_test;
 mod forward;
@@ -31,6 +34,7 @@ pub(crate) mod fuzz_targets;
 mod grpc;
 mod handler;
 mod identity;
+mod install;
 mod links;
 #[cfg(test)]
 mod members_test;

@@ -12,6 +12,7 @@ use store_proto::peer::answer::Answer;
 use store_proto::peer::question::Question;
 use tonic::Status;
 
+use crate::raft::log::LogStore;
 use crate::raft::types::*;
 
 /// The error for a message with a missing part, from a member of another version.
@@ -64,6 +65,24 @@ fn put_entry(entry: Entry) -> pb::Entry {
     pb::Entry { term, index, payload: Some(payload) }
 }
 
+pub(crate) fn id_of(entry: &pb::Entry) -> pb::LogId {
+    pb::LogId { term: entry.term, index: entry.index }
+}
+
+/// The checksum of an entry's content, never 0. Of a membership only the kind counts, because releases encode it differently.
+pub(crate) fn checksum(entry: &pb::Entry) -> u32 {
+    match &entry.payload {
+        Some(pb::entry::Payload::Command(command)) => crc32c::crc32c(command).max(1),
+        Some(pb::entry::Payload::Membership(_)) => 2,
+        Some(pb::entry::Payload::Blank(_)) | None => 1,
+    }
+}
+
+/// The [`checksum`] of the entry `id`, if `log` can read it.
+pub(crate) fn logged_checksum(log: &LogStore, id: pb::LogId) -> Option<u32> {
+    log.entry(&take_log_id(id)).map(|entry| checksum(&put_entry(entry)))
+}
+
 /// Commands are copied out of their message: one of their values may live for years, and would keep
 /// the whole message in memory.
 fn take_entry(entry: pb::Entry) -> Result<Entry, Status> {
@@ -87,6 +106,7 @@ pub(crate) fn put_append(request: AppendEntriesRequest<TypeConfig>) -> pb::Appen
         commit: request.leader_commit.as_ref().map(put_log_id),
         is_confirmation: false,
         is_notice: false,
+        previous_checksum: 0,
     }
 }
 

@@ -7,6 +7,7 @@
 //! An entry is evicted only once the WAL's index has it, so every entry can be read at any time. A
 //! log without a WAL has an empty index and evicts nothing.
 
+use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
@@ -108,6 +109,29 @@ impl Log {
 
     pub fn last(&self) -> Option<LogId> {
         self.indexes().next_back().and_then(|last| self.log_id(last)).or(self.purged)
+    }
+
+    /// True if a log with the entries `others` cannot have all committed entries of this one. The entry at the
+    /// index `applied` is committed, even if a crash or a snapshot has left `committed` behind it.
+    pub fn contradicts(&self, applied: u64, mut others: impl Iterator<Item = LogId>) -> bool {
+        let known = [self.committed, self.purged, self.log_id(applied)];
+        let Some(committed) = known.into_iter().flatten().max_by_key(|id| id.index) else {
+            return false;
+        };
+        others.any(|other| {
+            let at_its_index = self.log_id(other.index.min(committed.index));
+            let own = [Some(committed), self.purged, at_its_index];
+            own.iter().flatten().any(|own| !can_share_a_log(own, &other))
+        })
+    }
+
+    /// The index of the first entry that is certainly not in a log with the entry `other`, if that is no later
+    /// than `other`.
+    pub fn first_conflict(&self, other: &LogId) -> Option<u64> {
+        let held = self.indexes();
+        let first = self.committed.map_or(0, |committed| committed.index + 1).max(held.start);
+        (first..held.end.min(other.index.saturating_add(1)))
+            .find(|index| self.log_id(*index).is_some_and(|own| !can_share_a_log(&own, other)))
     }
 
     pub fn last_membership(&self) -> Option<&Membership> {
@@ -234,6 +258,15 @@ impl Log {
             let first = if self.evicted.is_empty() { index } else { self.evicted.start };
             self.evicted = first..index.saturating_add(1);
         }
+    }
+}
+
+/// A log has one entry at each index, and its terms never fall.
+fn can_share_a_log(first: &LogId, second: &LogId) -> bool {
+    match first.index.cmp(&second.index) {
+        Ordering::Less => term_of(first) <= term_of(second),
+        Ordering::Equal => first == second,
+        Ordering::Greater => term_of(first) >= term_of(second),
     }
 }
 

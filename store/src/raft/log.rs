@@ -161,6 +161,47 @@ impl LogStore {
         }
     }
 
+    /// The entry with this id, if the log holds it and can read it. Blocks for one read of the WAL.
+    pub fn entry(&self, log_id: &LogId) -> Option<Entry> {
+        let log = self.lock();
+        log.log_id(log_id.index).filter(|held| held == log_id)?;
+        let found = log.find(log_id.index..log_id.index + 1, 1);
+        drop(log);
+        let entries = match found {
+            Found::InMemory(entries) => entries,
+            Found::InWal(runs) => self.wal.as_ref()?.read(&runs).ok()?,
+        };
+        entries.into_iter().find(|entry| entry.log_id == *log_id)
+    }
+
+    /// True if the leader of `vote` has another history than this log, whose entries are `applied` up to that index.
+    /// The leader's log has the entries `others`, of which those up to `committed` are committed.
+    pub fn contradicts(
+        &self,
+        applied: u64,
+        vote: &Vote,
+        committed: Option<LogId>,
+        others: impl Iterator<Item = LogId>,
+    ) -> bool {
+        let log = self.lock();
+        let term = vote.leader_id.term;
+        let has_other_leader = log.vote.is_some_and(|own| {
+            own.leader_id.term == term
+                && own.leader_id.voted_for != vote.leader_id.voted_for
+                // A leader's vote is no longer committed after its restart.
+                && (own.committed || log.last().is_some_and(|last| term_of(&last) == term))
+        });
+        // Later leaders may have replaced what a former one has not committed.
+        let is_former = log.vote.is_some_and(|own| own.leader_id.term > term);
+        let binding = others.filter(|other| !is_former || Some(*other) <= committed);
+        has_other_leader || log.contradicts(applied, binding.chain(committed))
+    }
+
+    /// See [`Log::first_conflict`].
+    pub fn first_conflict(&self, other: &LogId) -> Option<u64> {
+        self.lock().first_conflict(other)
+    }
+
     pub fn last(&self) -> Option<LogId> {
         self.lock().last()
     }

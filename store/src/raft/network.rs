@@ -36,7 +36,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::log::Replacement;
+use super::log::LogStore;
 use super::overlap;
 use super::snapshots::Current;
 use super::types::{MemberNode, TypeConfig, Vote};
@@ -65,7 +65,7 @@ pub struct Cluster {
     pub links: Arc<Links>,
     pub me: u64,
     pub snapshot: Current,
-    pub replacement: Arc<Replacement>,
+    pub log: LogStore,
     /// Timeout of a question, or of an append without entries.
     pub timeout: Duration,
 }
@@ -81,7 +81,7 @@ impl RaftNetworkFactory<TypeConfig> for Cluster {
             urls: node.peer_urls.clone(),
             timeout: self.timeout,
             snapshot: self.snapshot.clone(),
-            replacement: Arc::clone(&self.replacement),
+            log: self.log.clone(),
             sends_entries: true,
             session: None,
             heartbeat_due: None,
@@ -102,7 +102,7 @@ pub struct Client {
     urls: Vec<String>,
     timeout: Duration,
     snapshot: Current,
-    replacement: Arc<Replacement>,
+    log: LogStore,
     sends_entries: bool,
     session: Option<Session>,
     /// The time by which the last heartbeat has to be answered, until it is. The next heartbeat counts it as failed
@@ -253,7 +253,7 @@ where
                         None => self.ended = true,
                     }
                 }
-                () = self.client.replacement.interruption.notified(), if self.client.sends_entries => {
+                () = self.client.log.replacement.interruption.notified(), if self.client.sends_entries => {
                     let reason = Status::aborted("the log is being replaced");
                     return Some(Err(RPCError::Network(NetworkError::new(&reason))));
                 }
@@ -284,12 +284,18 @@ where
         Some(sent.max(self.answered.unwrap_or(sent)) + self.client.timeout + transfer)
     }
 
-    /// Trims the first request of a call, which may be a probe. The others continue it.
-    async fn trimmed(&mut self, request: pb::AppendRequest) -> Result<pb::AppendRequest, Failure> {
+    /// Trims the first request of a call, which may be a probe, and adds its checksum. The others continue it.
+    async fn trimmed(
+        &mut self,
+        mut request: pb::AppendRequest,
+    ) -> Result<pb::AppendRequest, Failure> {
         if self.answered.is_some() || !self.sent.is_empty() || failpoint!(SlowLinkTimesOut) {
             return Ok(request);
         }
         let client = &*self.client;
+        if let Some(previous) = request.previous.filter(|_| client.sends_entries) {
+            request.previous_checksum = wire::logged_checksum(&client.log, previous).unwrap_or(0);
+        }
         Box::pin(overlap::trim(request, |probe| client.matches(probe))).await
     }
 }

@@ -6,6 +6,8 @@
 use prost::Message as _;
 use store_proto::peer as pb;
 
+use crate::peer::wire;
+
 /// Up to this many bytes of entries are sent without asking whether the member has them.
 const UNASKED_BYTES: usize = 64 << 10;
 
@@ -19,9 +21,13 @@ pub(super) async fn trim<E, F: Future<Output = Result<bool, E>>>(
         return Ok(request);
     }
     let mut entries = std::mem::take(&mut request.entries);
-    let after = |count: usize| {
-        let last = entries[..count].last().map(|at| pb::LogId { term: at.term, index: at.index });
-        pb::AppendRequest { previous: last.or(request.previous), ..request.clone() }
+    let after = |count: usize| match entries[..count].last() {
+        Some(last) => pb::AppendRequest {
+            previous: Some(wire::id_of(last)),
+            previous_checksum: wire::checksum(last),
+            ..request.clone()
+        },
+        None => request.clone(),
     };
     if matches(after(entries.len())).await? {
         return Ok(after(entries.len()));
@@ -54,7 +60,9 @@ mod tests {
     #[tokio::test]
     async fn a_member_is_sent_at_most_twice_what_it_lacks() {
         let payload = Some(pb::entry::Payload::Command(vec![0; UNASKED_BYTES].into()));
+        let checksum = wire::checksum(&pb::Entry { term: 1, index: 0, payload: payload.clone() });
         let append = |previous: u64, last: u64| pb::AppendRequest {
+            previous_checksum: checksum,
             previous: Some(pb::LogId { term: 1, index: previous }),
             entries: (previous + 1..=last)
                 .map(|index| pb::Entry { term: 1, index, payload: payload.clone() })

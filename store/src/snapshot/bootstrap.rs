@@ -12,6 +12,8 @@ use crate::config::InitialMember;
 pub enum BootstrapError {
     #[error("no valid URLs given")]
     NoUrls,
+    #[error("--initial-cluster is empty; name each member as NAME=PEER_URL")]
+    NoMembers,
     #[error("URL scheme must be http, https, unix, or unixs: {0}")]
     Scheme(String),
     #[error("URL address does not have the form \"host:port\": {0}")]
@@ -42,6 +44,10 @@ pub fn parse_initial_cluster(text: &str) -> Result<Vec<InitialMember>, Bootstrap
     for pair in text.split(',').filter(|pair| !pair.is_empty()) {
         let (name, url) = pair.split_once('=').unwrap_or((pair, ""));
         members.entry(name).or_default().push(url.to_owned());
+    }
+    // A script's empty variable would otherwise make each member a cluster of its own.
+    if members.is_empty() {
+        return Err(BootstrapError::NoMembers);
     }
     let member = |(name, urls): (&str, Vec<String>)| {
         Ok(InitialMember { name: name.to_owned(), peer_urls: check_urls(&urls)? })
@@ -139,7 +145,7 @@ mod tests {
             read,
             [member("a", &["http://a:2", "https://a:1"]), member("b", &["http://b:1"])]
         );
-        assert_eq!(parse_initial_cluster(""), Ok(Vec::new()));
+        assert_eq!(parse_initial_cluster(""), Err(BootstrapError::NoMembers));
     }
 
     #[test]

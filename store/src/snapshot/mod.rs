@@ -56,7 +56,7 @@ pub use restoring::is_unfinished;
 pub use stream::SnapshotReader;
 
 pub(crate) use decode::{Loaded, check, load, peek, salvage};
-pub(crate) use etcd::EtcdMember;
+pub(crate) use etcd::{EtcdHistory, EtcdMember};
 pub(crate) use files::{RECEIVED, SnapshotDir};
 pub(crate) use format::Meta;
 pub(crate) use image::Image;

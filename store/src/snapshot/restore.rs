@@ -135,8 +135,8 @@ pub fn restore(
     let mut loaded = load_any(path.as_ref(), !options.skip_hash_check, &values, on_progress)?;
     bump(&mut loaded.state, options.bump_revision)?;
     forget_alarms(&mut loaded.state);
-    identity.cluster_id = restored_cluster_id(identity.cluster_id, &loaded.state);
-    begin_log(&mut loaded, identity, membership, 0);
+    identity.cluster_id = restored_cluster_id(identity.cluster_id, &membership, &loaded.state);
+    begin_log(&mut loaded, identity, membership);
     let wal_dir = options.wal_dir.as_deref();
     let outcome = Restoring::begin(data_dir).and_then(|restoring| {
         make_wal_dir(wal_dir)?;
@@ -155,10 +155,8 @@ pub fn restore(
     })
 }
 
-/// Makes the empty `data_dir` that of the member whose `database` etcd has left. Blocks.
-///
-/// A member that has run keeps its ids and its index, by which the members find the one with the last write.
-/// One that etcd's tool has just restored becomes what [`restore`] makes of the same snapshot.
+/// Makes the empty `data_dir` what [`restore`] makes of the snapshot that etcd's tool has restored as `database`.
+/// Blocks.
 pub(crate) fn take_over(
     database: &Path,
     etcd: &EtcdMember,
@@ -166,18 +164,17 @@ pub(crate) fn take_over(
 ) -> Result<(), RestoreError> {
     let mut loaded = load_any(database, false, &Values::temporary(data_dir), &|_| {})?;
     let mut identity = etcd.identity;
-    if etcd.applied_index.is_none() {
-        forget_alarms(&mut loaded.state);
-        identity.cluster_id = restored_cluster_id(identity.cluster_id, &loaded.state);
-    }
-    begin_log(&mut loaded, identity, etcd.membership(), etcd.applied_index.unwrap_or(0));
+    forget_alarms(&mut loaded.state);
+    identity.cluster_id =
+        restored_cluster_id(identity.cluster_id, &etcd.membership(), &loaded.state);
+    begin_log(&mut loaded, identity, etcd.membership());
     write(Restoring::begin(data_dir)?, data_dir, &loaded, &|_| {})
 }
 
-/// Makes `loaded` the state of a new log, whose first entry is `membership` at `index`. Its term is 0, as in a
+/// Makes `loaded` the state of a new log, whose first entry is `membership`. Its term and index are 0, as in a
 /// cluster that was just created.
-fn begin_log(loaded: &mut Loaded, identity: Identity, membership: Membership, index: u64) {
-    let first = Some(log_id(0, index));
+fn begin_log(loaded: &mut Loaded, identity: Identity, membership: Membership) {
+    let first = Some(log_id(0, 0));
     let applied = SnapshotMeta {
         last_log_id: first,
         last_membership: StoredMembership::new(first, membership),
@@ -202,7 +199,11 @@ fn write(
 }
 
 /// Mixes the restored state into etcd's cluster id, so that members with other data are refused by every release.
-fn restored_cluster_id(of_members: u64, state: &State) -> u64 {
+fn restored_cluster_id(of_members: u64, members: &Membership, state: &State) -> u64 {
+    // An only member gives way to a leader with its cluster id, which an earlier restore of this snapshot must not have.
+    if members.nodes().count() == 1 {
+        return rand::random::<u64>().max(1);
+    }
     let users = serde_json::to_vec(&state.side.auth).expect("users and roles are plain data");
     let content = u64::from(state.hash_everything()) << 32 | u64::from(crc32c::crc32c(&users));
     cluster_id(&[of_members, state.revision.unsigned_abs(), content]).max(1)

@@ -61,10 +61,16 @@ pub enum Bug {
     BlankMemberVotes,
     /// Members do not compare their data directories, so one of another history is let in.
     OldDirectoryAccepted,
+    /// A member follows a leader that contradicts its committed entries.
+    ContradictionIgnored,
+    /// A lone member does not heed a leader of its cluster.
+    LoneMemberGoesOn,
+    /// A member that was replaced stays out, like one that was removed.
+    ReplacedMemberStaysOut,
 }
 
 impl Bug {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 31] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
         Self::CacheBelieved,
@@ -93,6 +99,9 @@ impl Bug {
         Self::SlowLinkTimesOut,
         Self::BlankMemberVotes,
         Self::OldDirectoryAccepted,
+        Self::ContradictionIgnored,
+        Self::LoneMemberGoesOn,
+        Self::ReplacedMemberStaysOut,
     ];
 }
 

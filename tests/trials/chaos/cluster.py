@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from lab import Host, Lab, run, tls_of
+from lab import Lab, run, tls_of
 from lab.api import ERRORS
 from lab.cluster import VIP, Cluster
 from lab.node import Node
@@ -34,7 +34,6 @@ SAVED = (
 class FaultyCluster(Cluster):
     def __init__(self, lab: Lab, binary: Path) -> None:
         super().__init__(lab)
-        Host(lab, "local", 1, local=True)
         clock = lab.work / "clock.so"
         run("cc", "-shared", "-fPIC", CLOCK_SOURCE, "-ldl", "-o", clock)
         hosts = enumerate(SERVERS + AGENTS, 2)

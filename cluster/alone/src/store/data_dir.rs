@@ -6,7 +6,8 @@
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
+use store::MemberFolder;
 use store_flags::settings::{ProgramName, Settings};
 
 /// File that identifies a directory as that of a member.
@@ -32,7 +33,7 @@ pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<Path
 /// data directory of `up`; a member that was created there, and not by `up`, is found again.
 fn default_data_dir(cluster: &Path) -> PathBuf {
     let former = cluster.join(STORE);
-    if former.join(IDENTITY).exists() && !local::data_dir::exists(cluster) {
+    if MemberFolder::new(&former).has_member() && !local::data_dir::exists(cluster) {
         return former;
     }
     let mut name = cluster.as_os_str().to_owned();
@@ -45,11 +46,26 @@ pub fn cluster_of(path: &Path) -> Option<&Path> {
     path.parent().filter(|parent| path.ends_with(STORE) && local::data_dir::exists(parent))
 }
 
+/// The data directory for which the store in `path` was restored, until `coracle up` first starts there.
+///
+/// A restore for a member writes into `member` instead. A member of 0.2.0 has a log, or lies among other files.
+fn restored_for(path: &Path) -> Option<&Path> {
+    let find = |name: &str| path.join(name).symlink_metadata();
+    let is_unused = find(IDENTITY).is_ok_and(|file| file.is_file()) && find("wal").is_err();
+    let parent = path.parent().filter(|_| is_unused && path.ends_with(STORE))?;
+    let is_free = local::data_dir::foreign_entry(parent).is_ok_and(|entry| entry.is_none());
+    (is_free && !local::data_dir::exists(parent)).then_some(parent)
+}
+
 /// Refuses directories of `coracle up`. `guarded` is true if only clients and peers with
 /// certificates can connect, as with `coracle up` itself.
 fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
     let shown = path.display();
-    if path.join(IDENTITY).exists() {
+    // A start would move its files into `member`, where `up` does not look.
+    if let Some(cluster) = restored_for(&std::path::absolute(path)?) {
+        return Err(restored_for_up(cluster));
+    }
+    if MemberFolder::new(path).has_member() {
         if let Some(cluster) = cluster_of(path).filter(|_| !guarded) {
             let (cluster, pki) = (cluster.display(), cluster.join("pki/etcd"));
             let pki = pki.display();
@@ -72,12 +88,17 @@ fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
         );
     }
     if path.join(STORE).join(IDENTITY).exists() {
-        bail!(
-            "{shown} was restored for `coracle up --data-dir {shown}`. For a member that runs alone, name it \
-             when you restore: `coracle ctl snapshot restore FILE --name default --data-dir DIR`"
-        );
+        return Err(restored_for_up(path));
     }
     Ok(())
+}
+
+fn restored_for_up(cluster: &Path) -> anyhow::Error {
+    let shown = cluster.display();
+    anyhow!(
+        "{shown} was restored for `coracle up --data-dir {shown}`. For a member that runs alone, name it \
+         when you restore: `coracle ctl snapshot restore FILE --name default --data-dir DIR`"
+    )
 }
 
 #[cfg(test)]
@@ -119,12 +140,29 @@ mod tests {
     }
 
     #[test]
+    fn a_store_that_was_restored_for_up_is_left_to_it() {
+        let restored = directory(&["store/member.json", "store/member"]);
+        let refusal = check(&restored.path().join("store"), true).expect_err("refused").to_string();
+        let command = format!("`coracle up --data-dir {}`", restored.path().display());
+        assert!(refusal.contains(&command), "{refusal}");
+        for files in [
+            &["store/member/coracle/member.json"][..],
+            &["store/member.json", "store/wal/1.wal"],
+            &["store/member.json", "other"],
+        ] {
+            check(&directory(files).path().join("store"), false).expect("it is a member's");
+        }
+    }
+
+    #[test]
     fn the_default_is_apart_from_up_but_a_member_is_found_where_it_was() {
         let parent = directory(&[]);
         let cluster = parent.path().join("coracle");
         assert_eq!(default_data_dir(&cluster), parent.path().join("coracle-store"));
-        let former = directory(&["store/member.json"]);
-        assert_eq!(default_data_dir(former.path()), former.path().join("store"));
+        for identity in ["store/member.json", "store/member/coracle/member.json"] {
+            let former = directory(&[identity]);
+            assert_eq!(default_data_dir(former.path()), former.path().join("store"));
+        }
         let of_up = directory(&["store/member.json", "format"]);
         assert_ne!(default_data_dir(of_up.path()), of_up.path().join("store"));
     }

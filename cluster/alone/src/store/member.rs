@@ -11,15 +11,15 @@ use anyhow::{Context, bail};
 use run_process::supervisor::store_failure;
 use store::auth::TokenSpec;
 use store::server::{self, ClientRoutes, ConnectionLimits, Security as Demand};
-use store::{Embedded, MemberFolder};
+use store::{Embedded, Failure, MemberFolder};
 use store_flags::settings::{ProgramName, Settings};
 use store_flags::urls::Url;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::bind::{self, Bound, SocketFile};
-use super::data_dir;
 use super::tls::MemberTls;
+use super::{data_dir, from_etcd};
 
 /// Greatest number of worker threads; more do not increase throughput.
 const MAX_THREADS: usize = 8;
@@ -46,6 +46,13 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
     let mut signals = run_process::host::signals::Signals::install()?;
     let data_dir = data_dir::prepare(settings, program)?;
     let mut sockets = Sockets::bind(settings).await?;
+    // Before the certificates, which may be written into the directory.
+    from_etcd::check(
+        &settings.store,
+        &data_dir,
+        &advertised_urls(settings.advertise_clients.as_deref(), &sockets.clients),
+        &advertised_urls(settings.advertise_peers.as_deref(), &sockets.peers),
+    )?;
     let client_urls: Vec<Url> = urls(sockets.clients.iter().chain(&sockets.http));
     let peer_urls = urls(&sockets.peers);
     let tls = MemberTls::open(&settings.security, &data_dir, &client_urls, &peer_urls)?;
@@ -82,21 +89,33 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
         tracing::info!("received {signal}; shutting down, repeat it to stop at once");
     }
     tokio::select! {
-        () = running.stop(&store) => outcome,
+        () = running.stop(&store) => {}
         signal = signals.next() => bail!("stopped at once by a second {signal}"),
     }
+    let Err(failure) = outcome else { return outcome };
+    let rejoins = tokio::select! {
+        rejoins = store.rejoin() => rejoins?,
+        signal = signals.next() => return Ok(signal),
+    };
+    if rejoins {
+        return Err(run_process::host::shell::start_again());
+    }
+    if *store.failed().borrow() == Some(Failure::Outsider) {
+        bail!(
+            "{failure}. To join them, move the directory aside and start with an empty one (with \
+             --initial-cluster-state existing); to keep this data instead, start them with their former directories, \
+             or stop them for good and start this member with --force-new-cluster"
+        );
+    }
+    Err(failure)
 }
 
 /// Opens the member in etcd's layout. The store of a cluster keeps its own.
 async fn open(mut config: store::Config, data_dir: &Path) -> anyhow::Result<Arc<Embedded>> {
-    if data_dir::cluster_of(data_dir).is_some() {
-        return Ok(Embedded::open(config).await?);
+    if data_dir::cluster_of(data_dir).is_none() {
+        MemberFolder::new(data_dir).prepare(&mut config).await?;
     }
-    let folder = MemberFolder::new(data_dir);
-    folder.prepare(&mut config).await?;
-    let store = Embedded::open(config).await?;
-    folder.link();
-    Ok(store)
+    Ok(Embedded::open(config).await?)
 }
 
 async fn follow_revocations(tls: &MemberTls) {
@@ -147,6 +166,7 @@ fn config(
     let mut config = settings.store.clone();
     config.data_dir = Some(data_dir.to_owned());
     (config.client_urls, config.peer_urls) = (client_urls, peer_urls);
+    tls.set_initial_members(&initial);
     (config.cluster.initial, config.cluster.peer_tls) = (initial, tls.for_calls());
     config.auth_token = TokenSpec::parse(&settings.auth_token).context("--auth-token")?;
     Ok(config)

@@ -2,6 +2,7 @@
 
 mod bind;
 mod data_dir;
+mod from_etcd;
 mod member;
 mod peer_address;
 mod run;

@@ -1,17 +1,24 @@
 //! Verifies that a peer connects from an address named in its certificate.
 //!
 //! As on etcd's peer port, a certificate with addresses or host names is accepted only from one of them, so
-//! that a stolen one is of no use elsewhere. `--peer-skip-client-san-verification` turns the check off. For
-//! wildcards etcd needs reverse DNS; here the host names of known members that match are resolved.
+//! that a stolen one is of no use elsewhere. `--peer-skip-client-san-verification` turns the check off.
+//!
+//! A wildcard cannot be resolved, so names that it covers are tried: those of the members, which need no reverse DNS,
+//! and then the address's reverse name, as in etcd. That admits a member that was added while this one was down.
+//! Either name must resolve to the address.
 
-use std::net::IpAddr;
+use std::ffi::CStr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use certs::AlternativeNames;
-use store::Embedded;
+use nix::libc;
+use nix::sys::socket::{SockaddrLike, SockaddrStorage};
 use store::server::{Checked, PeerCertificates, PeerCheck};
+use store::{Embedded, InitialMember};
 use store_flags::urls::Url;
+use tokio::time::timeout;
 
 /// A name that takes longer to resolve counts as unknown.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,8 +29,7 @@ const MAX_NAMES: usize = 32;
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Accepted,
-    Refused,
-    /// One of these hosts must have the address.
+    /// Accepted if one of these hosts has the address.
     Resolve(Vec<String>),
 }
 
@@ -35,31 +41,70 @@ fn judge(names: &AlternativeNames, address: IpAddr, members: &[String]) -> Verdi
     if names.addresses.contains(&address) {
         return Verdict::Accepted;
     }
-    let mut hosts = Vec::new();
-    for name in &names.hosts {
-        match name.strip_prefix('*') {
-            None => hosts.push(name.clone()),
-            Some(suffix) => {
-                let fits = |host: &&String| {
-                    let label = host.strip_suffix(suffix);
-                    label.is_some_and(|label| !label.is_empty() && !label.contains('.'))
-                };
-                hosts.extend(members.iter().filter(fits).cloned());
-            }
+    let plain = names.hosts.iter().filter(|name| !is_wildcard(name));
+    let mut hosts: Vec<String> = Vec::new();
+    for host in members.iter().filter(|host| names.covers(host)).chain(plain) {
+        if hosts.len() < MAX_NAMES && !hosts.contains(host) {
+            hosts.push(host.clone());
         }
     }
-    hosts.dedup();
-    hosts.truncate(MAX_NAMES);
-    if hosts.is_empty() { Verdict::Refused } else { Verdict::Resolve(hosts) }
+    Verdict::Resolve(hosts)
 }
 
-/// The check. It needs the members' names, which it reads from the open store.
+fn is_wildcard(name: &str) -> bool {
+    name.starts_with('*')
+}
+
+async fn resolves_to(host: &str, address: IpAddr) -> bool {
+    match timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((host, 0))).await {
+        Ok(Ok(mut found)) => found.any(|found| found.ip().to_canonical() == address),
+        _ => false,
+    }
+}
+
+/// Blocks. Neither the standard library nor nix wraps `getnameinfo`.
+fn reverse_name(address: IpAddr) -> Option<String> {
+    let socket = SockaddrStorage::from(SocketAddr::new(address, 0));
+    let mut name = [0_u8; 256];
+    // SAFETY: both pointers are valid for the lengths beside them, and no service is asked for.
+    let status = unsafe {
+        libc::getnameinfo(
+            socket.as_ptr(),
+            socket.len(),
+            name.as_mut_ptr().cast(),
+            name.len() as libc::socklen_t,
+            std::ptr::null_mut(),
+            0,
+            libc::NI_NAMEREQD,
+        )
+    };
+    let name = CStr::from_bytes_until_nul(&name).ok()?.to_str().ok()?;
+    (status == 0).then(|| name.to_owned())
+}
+
+/// Whoever has an address may choose its reverse name, so that name is resolved again.
+async fn has_covered_reverse_name(names: &AlternativeNames, address: IpAddr) -> bool {
+    let looking = tokio::task::spawn_blocking(move || reverse_name(address));
+    match timeout(RESOLVE_TIMEOUT, looking).await {
+        Ok(Ok(Some(host))) => names.covers(&host) && resolves_to(&host, address).await,
+        _ => false,
+    }
+}
+
+/// The check. It knows the members' names from the flags and from the open store.
 #[derive(Default)]
 pub struct PeerAddresses {
+    /// The peer URLs of `--initial-cluster`. A new member's store knows no members until a peer has been let in.
+    initial: OnceLock<Vec<String>>,
     store: OnceLock<Weak<Embedded>>,
 }
 
 impl PeerAddresses {
+    pub fn set_initial_members(&self, members: &[InitialMember]) {
+        self.initial
+            .get_or_init(|| members.iter().flat_map(|member| member.peer_urls.clone()).collect());
+    }
+
     pub fn set_store(&self, store: &Arc<Embedded>) {
         // A member opens its store once.
         let _ = self.store.set(Arc::downgrade(store));
@@ -74,8 +119,10 @@ impl PeerAddresses {
     }
 
     fn member_hosts(&self) -> Vec<String> {
-        let Some(store) = self.store.get().and_then(Weak::upgrade) else { return Vec::new() };
-        let urls = store.known_members().into_iter().flat_map(|member| member.peer_urls);
+        let store = self.store.get().and_then(Weak::upgrade);
+        let members = store.map(|store| store.logged_members()).unwrap_or_default();
+        let initial = self.initial.get().cloned().unwrap_or_default();
+        let urls = members.into_iter().flat_map(|member| member.peer_urls).chain(initial);
         urls.filter_map(|url| url.parse::<Url>().ok()?.host().map(str::to_owned)).collect()
     }
 
@@ -84,24 +131,20 @@ impl PeerAddresses {
             return Ok(());
         };
         let names = AlternativeNames::of(certificate);
-        let refusal = || format!("tls: {address} does not match any of {names:?}");
-        match judge(&names, address, &self.member_hosts()) {
-            Verdict::Accepted => Ok(()),
-            Verdict::Refused => Err(refusal()),
-            Verdict::Resolve(hosts) => {
-                for host in &hosts {
-                    let resolving = tokio::net::lookup_host((host.as_str(), 0));
-                    let Ok(Ok(mut found)) = tokio::time::timeout(RESOLVE_TIMEOUT, resolving).await
-                    else {
-                        continue;
-                    };
-                    if found.any(|found| found.ip().to_canonical() == address) {
-                        return Ok(());
-                    }
-                }
-                Err(refusal())
+        let Verdict::Resolve(hosts) = judge(&names, address, &self.member_hosts()) else {
+            return Ok(());
+        };
+        for host in &hosts {
+            if resolves_to(host, address).await {
+                return Ok(());
             }
         }
+        if names.hosts.iter().any(|name| is_wildcard(name))
+            && has_covered_reverse_name(&names, address).await
+        {
+            return Ok(());
+        }
+        Err(format!("tls: {address} does not match any of {names:?}"))
     }
 }
 
@@ -127,10 +170,10 @@ mod tests {
         for (names, verdict) in [
             (names(&[], &[]), Verdict::Accepted),
             (names(&["x"], &["10.0.0.1"]), Verdict::Accepted),
-            (names(&[], &["10.0.0.2"]), Verdict::Refused),
+            (names(&[], &["10.0.0.2"]), resolve(&[])),
             (names(&["x"], &["10.0.0.2"]), resolve(&["x"])),
             (names(&["*.etcd.svc"], &[]), resolve(&["etcd-0.etcd.svc"])),
-            (names(&["*.other.svc"], &[]), Verdict::Refused),
+            (names(&["*.other.svc"], &[]), resolve(&[])),
         ] {
             assert_eq!(judge(&names, address, &members), verdict, "{names:?}");
         }

@@ -11,7 +11,7 @@ use certs::{
 use futures::future::join_all;
 use settings::tls::ALPN;
 use store::server::Security as Demand;
-use store::{ClientTls, Embedded};
+use store::{ClientTls, Embedded, InitialMember};
 use store_flags::security::{Identity, Security, Side};
 use store_flags::urls::Url;
 
@@ -71,6 +71,13 @@ impl MemberTls {
             revocations,
             addresses: security.verify_peer_addresses.then(Arc::default),
         })
+    }
+
+    /// Passes the members of `--initial-cluster` to the check of peers' addresses.
+    pub fn set_initial_members(&self, members: &[InitialMember]) {
+        if let Some(addresses) = &self.addresses {
+            addresses.set_initial_members(members);
+        }
     }
 
     /// Passes the open store to the check of peers' addresses.

@@ -49,11 +49,19 @@ impl Target {
         }
         let named_tls = global.cacert.is_some() || global.cert.is_some() || global.key.is_some();
         let insecure = global.insecure_skip_tls_verify || !global.insecure_transport;
-        let wants_cluster = global.endpoints.is_empty()
-            || (!named_tls && !insecure && global.endpoints.iter().any(|name| wants_tls(name)));
-        let named = finder.named(global)?;
+        let wants_certificates =
+            !named_tls && !insecure && global.endpoints.iter().any(|name| wants_tls(name));
+        let has_cluster_flag = global.cluster_name.is_some() || global.cluster_dir.is_some();
+        // `--endpoints` wins over the variables that name a cluster, unless it is that cluster's own.
+        let may_be_named = has_cluster_flag || global.endpoints.is_empty();
+        let named =
+            if may_be_named { finder.named(global)? } else { finder.owner_of_endpoints(global) };
         let is_named = named.is_some();
-        let found = if wants_cluster && !is_named { finder.unnamed(global)? } else { named };
+        let found = match named {
+            None if global.endpoints.is_empty() => finder.unnamed(global)?,
+            None if wants_certificates => finder.for_certificates(global)?,
+            named => named,
+        };
         let endpoints = match (&found, global.endpoints.is_empty()) {
             (_, false) => global.endpoints.iter().map(|name| name.trim().to_owned()).collect(),
             (Some(found), true) => vec![found.endpoint.clone()],

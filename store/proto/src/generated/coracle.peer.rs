@@ -56,6 +56,9 @@ pub struct AppendRequest {
     /// Only tells `commit`, and gets no response. For members whose responses have `takes_notices`.
     #[prost(bool, tag = "6")]
     pub is_notice: bool,
+    /// The checksum of the entry `previous`, in the first request of a call. 0 if it is not told.
+    #[prost(uint32, tag = "7")]
+    pub previous_checksum: u32,
 }
 /// The log agrees up to here; without `at` it agrees at its very beginning.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -325,6 +328,9 @@ pub struct Standing {
     /// 0 without one.
     #[prost(uint64, tag = "7")]
     pub leader: u64,
+    /// The members that it has met or was forced to drop, and no longer lists.
+    #[prost(uint64, repeated, tag = "8")]
+    pub former: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MembersAnswer {
@@ -335,7 +341,6 @@ pub struct MembersAnswer {
     /// The latest that the member reads; 0 stands for 1.
     #[prost(uint32, tag = "3")]
     pub storage_version: u32,
-    /// Absent up to release 0.2.0.
     #[prost(message, optional, tag = "4")]
     pub standing: ::core::option::Option<Standing>,
 }

@@ -444,6 +444,7 @@ Field { number: 3, name: "entries", json_name: "entries", kind: Kind::Message(&C
 Field { number: 4, name: "commit", json_name: "commit", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: None },
 Field { number: 5, name: "is_confirmation", json_name: "isConfirmation", kind: Kind::Bool, repeated: false, oneof: None },
 Field { number: 6, name: "is_notice", json_name: "isNotice", kind: Kind::Bool, repeated: false, oneof: None },
+Field { number: 7, name: "previous_checksum", json_name: "previousChecksum", kind: Kind::Uint32, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_MATCHED: Message = Message { name: "coracle.peer.Matched", fields: &[
 Field { number: 1, name: "at", json_name: "at", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: None },
@@ -571,6 +572,7 @@ Field { number: 4, name: "last", json_name: "last", kind: Kind::Message(&CORACLE
 Field { number: 5, name: "logged", json_name: "logged", kind: Kind::Message(&CORACLE_PEER_KNOWNMEMBER), repeated: true, oneof: None },
 Field { number: 6, name: "membership_index", json_name: "membershipIndex", kind: Kind::Uint64, repeated: false, oneof: None },
 Field { number: 7, name: "leader", json_name: "leader", kind: Kind::Uint64, repeated: false, oneof: None },
+Field { number: 8, name: "former", json_name: "former", kind: Kind::Uint64, repeated: true, oneof: None },
 ] };
 pub static CORACLE_PEER_MEMBERSANSWER: Message = Message { name: "coracle.peer.MembersAnswer", fields: &[
 Field { number: 1, name: "cluster_id", json_name: "clusterId", kind: Kind::Uint64, repeated: false, oneof: None },

@@ -114,6 +114,12 @@ impl Faults {
         for at in 0..targets.members.len() {
             let name = targets.members[at].name.clone();
             match targets.members[at].status() {
+                Status::Ended(_) if targets.members[at].has_set_aside() => {
+                    self.note(format!("{name} has set its store aside"));
+                    targets.members[at].kill();
+                    targets.invariants.forget(&name);
+                    self.down_for(targets, &name);
+                }
                 Status::Ended(Some(refusal @ (Failure::Forgotten(_) | Failure::Outsider)))
                 | Status::Refused(refusal @ Failure::Forgotten(_))
                     if targets.members[at].has_lost_disk =>

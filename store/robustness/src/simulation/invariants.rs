@@ -11,6 +11,7 @@
 //! - *entries-readable*: no member fails because it cannot read an entry that has left its memory.
 //! - *damage-repaired*: log and snapshot are whole, so no damaged value stops a member or raises an alarm.
 //! - *snapshots-move-forward*: a member's current snapshot is never replaced by an older one.
+//! - *one-history*: only a member that has lost its disk ends because the others have another history.
 //! - *no-panic*: no task panics. Its runtime would only end that task, and the others may hide the loss.
 
 use std::collections::BTreeMap;
@@ -40,6 +41,12 @@ pub fn note_panics() {
         PANIC.get_or_init(|| panic.to_string());
         print(panic);
     }));
+}
+
+pub fn check_panics() -> Result<(), ViolatedInvariant> {
+    PANIC
+        .get()
+        .map_or(Ok(()), |how| Err(ViolatedInvariant { invariant: "no-panic", how: how.clone() }))
 }
 
 /// Entries that members have applied. Clones share it.
@@ -180,15 +187,17 @@ impl Invariants {
 
     /// Returns the first violation.
     pub fn check(&mut self, members: &[Member]) -> Result<(), ViolatedInvariant> {
-        if let Some(how) = PANIC.get() {
-            return Err(ViolatedInvariant { invariant: "no-panic", how: how.clone() });
-        }
+        check_panics()?;
         for member in members {
             if let Status::Ended(Some(reason)) | Status::Refused(reason) = member.status()
                 && let Some(invariant) = violated_by_stop(&reason)
             {
                 let how = format!("{}: {reason}", member.name);
                 return Err(ViolatedInvariant { invariant, how });
+            }
+            if member.status() == Status::Ended(Some(Failure::Outsider)) && !member.has_lost_disk {
+                let how = format!("{}: {}", member.name, Failure::Outsider);
+                return Err(ViolatedInvariant { invariant: "one-history", how });
             }
             let Some(store) = member.store() else { continue };
             let facts = store.facts();

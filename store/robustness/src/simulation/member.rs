@@ -1,14 +1,16 @@
 //! A simulated machine with a member's process, which can stop and restart.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use base::memory::Budget;
 use store::simulation::{Facts, PeerHandler, open};
-use store::{Config, Embedded, Failure, InitialMember, InitialState, OpenError, TokioClock};
+use store::{
+    Config, Embedded, Failure, InitialMember, InitialState, OpenError, TokioClock, set_aside,
+};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
@@ -23,6 +25,9 @@ pub const ELECTION: Duration = Duration::from_millis(250);
 
 /// Small, so that runs cross segments.
 const SEGMENT_BYTES: usize = 16 << 10;
+
+/// The name of the copy of a member's directory.
+const COPY: &str = "copy";
 
 /// Number of polls of ready tasks in a step in which the member's clock does not move.
 const POLLS: usize = 4;
@@ -49,8 +54,8 @@ pub struct Member {
     pub url: String,
     pub disk: SimulatedDisk,
     directory: PathBuf,
-    settings: Settings,
-    initial: Vec<InitialMember>,
+    pub settings: Settings,
+    pub initial: Vec<InitialMember>,
     state: InitialState,
     network: SimulatedNetwork,
     votes: Votes,
@@ -80,6 +85,8 @@ struct Process {
     alive: Arc<AtomicBool>,
     /// Time that passed during a pause.
     missed: Nanos,
+    /// Number of stores that were set aside before it started.
+    set_aside: usize,
 }
 
 /// State of a process.
@@ -198,6 +205,17 @@ impl Member {
         self.absent_until = ready;
     }
 
+    /// Copies its files, as a snapshot of its machine would.
+    pub fn save_copy(&self) -> io::Result<()> {
+        copy_directory(&self.data_dir(), &self.directory.join(COPY))
+    }
+
+    /// Gives a member that is down the files of [`Self::save_copy`].
+    pub fn put_back_copy(&mut self) -> io::Result<()> {
+        self.wipe(self.state)?;
+        std::fs::rename(self.directory.join(COPY), self.data_dir())
+    }
+
     /// False while its disk is being exchanged.
     pub fn is_present(&self, now: Nanos) -> bool {
         now >= self.absent_until
@@ -212,6 +230,7 @@ impl Member {
             .enable_time()
             .start_paused(true)
             .build()?;
+        let set_aside = set_aside::list(&self.data_dir()).len();
         let stage = Arc::new(Mutex::new(Stage::Opening));
         let alive = Arc::new(AtomicBool::new(true));
         let peers = PeerNetwork {
@@ -244,7 +263,7 @@ impl Member {
             network.register(&url, Port { jobs, alive: living });
             let handler = PeerHandler::new(&store);
             let mut failed = store.failed();
-            loop {
+            let failure = loop {
                 tokio::select! {
                     job = queue.recv() => match job {
                         Some(job) => {
@@ -254,20 +273,36 @@ impl Member {
                         None => return,
                     },
                     failure = failed.wait_for(Option::is_some) => {
-                        let failure = failure.ok().and_then(|failure| failure.clone());
-                        let repaired = store.repaired_values();
-                        *lock(&told) = Stage::Ended(failure, repaired);
-                        return;
+                        break failure.ok().and_then(|failure| failure.clone());
                     }
                 }
+            };
+            if store.is_displaced() {
+                drop(queue);
+                network.unregister(&url);
+                *lock(&told) = Stage::Opening;
+                store.shutdown().await;
+                store.rejoin().await.expect("the simulated disk takes no part in the move");
             }
+            *lock(&told) = Stage::Ended(failure, store.repaired_values());
         });
-        self.process = Some(Process { runtime, stage, alive, missed: 0 });
+        self.process = Some(Process { runtime, stage, alive, missed: 0, set_aside });
         Ok(())
+    }
+
+    /// True if its process has set the store aside, so that the next one joins as a new member.
+    pub fn has_set_aside(&self) -> bool {
+        let is_more =
+            |process: &Process| set_aside::list(&self.data_dir()).len() > process.set_aside;
+        self.process.as_ref().is_some_and(is_more)
     }
 
     /// Kills the process. Written data stays in the cache.
     pub fn kill(&mut self) {
+        if self.has_set_aside() {
+            self.disk.forget_files();
+            self.is_outsider = false;
+        }
         self.repaired = self.repaired_values();
         let Some(process) = self.process.take() else { return };
         process.alive.store(false, Ordering::SeqCst);
@@ -365,6 +400,20 @@ impl Member {
         }
         ended
     }
+}
+
+fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
+    std::fs::create_dir(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy_directory(&entry.path(), &target)?;
+        } else {
+            std::fs::copy(entry.path(), target)?;
+        }
+    }
+    Ok(())
 }
 
 fn lock(stage: &Mutex<Stage>) -> MutexGuard<'_, Stage> {

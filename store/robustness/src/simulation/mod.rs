@@ -18,7 +18,7 @@
 //! In the first phase the faults of the seed's [`plan`] are injected; safety is checked after every
 //! step ([`invariants`]). Then the faults end, and the cluster must serve again within a time limit
 //! ([`recovery`]), in some seeds also over a [`slow_link`]. Finally the clients' history is checked
-//! ([`crate::check`]).
+//! ([`crate::check`]). Some seeds then run a second cluster, in which a directory [`returns`].
 //!
 //! Not simulated: sockets and gRPC (covered by the chaos tests), and the write-behind database,
 //! which has its own threads.
@@ -37,6 +37,7 @@ mod peer;
 mod plan;
 mod random;
 mod recovery;
+mod returns;
 mod run;
 mod runner;
 mod slow_link;

@@ -181,6 +181,7 @@ impl Peer for SimulatedPeer {
         let end = End { network: network.clone(), at: from.clone(), sender: answers.clone() };
         let job: Job = {
             let (network, from, to) = (network.clone(), from.clone(), to.clone());
+            let caller = caller.clone();
             Box::new(move |here: Executor| -> BoxFuture<'static, ()> {
                 Box::pin(async move {
                     let _end = end;
@@ -211,6 +212,7 @@ impl Peer for SimulatedPeer {
         tokio::spawn(async move {
             while let Some(request) = requests.next().await {
                 let (again, again_at, copy) = (network.clone(), to.clone(), request.clone());
+                let caller = caller.clone();
                 network
                     .duplicate(&from, &to, move || repeat_append(&again, &again_at, caller, copy));
                 let incoming = incoming.clone();
@@ -281,6 +283,7 @@ impl Peer for SimulatedPeer {
         let (reply, answered) = self.reply();
         if may_be_repeated(&question) {
             let (line, copy) = (self.clone(), question.clone());
+            let caller = caller.clone();
             let again = move || line.ask_there(caller, copy, None);
             self.network.duplicate(&self.from, &self.to, again);
         }

@@ -5,6 +5,7 @@ use base::memory::Budget;
 use super::member::Settings;
 use super::network::{Conditions, MILLI, Nanos};
 use super::random::Random;
+use super::returns::Returning;
 
 /// Rates of the faults, per simulated second.
 #[derive(Clone, Copy, Debug, Default)]
@@ -62,6 +63,8 @@ pub struct Plan {
     pub ends_with_slow_link: bool,
     /// True if an earlier cluster has run with the same flags, whose directories return.
     pub has_former_cluster: bool,
+    /// The fault of a second cluster, which runs after the first.
+    pub returning: Option<Returning>,
 }
 
 /// Smallest and greatest rate of an enabled fault, per second.
@@ -138,6 +141,7 @@ impl Plan {
             idles: random.happens(0.15),
             ends_with_slow_link: transfers.happens(0.25),
             has_former_cluster: rates.lost_disk > 0.0 && disks.happens(0.3),
+            returning: Returning::draw(&mut Random::of(seed, "returning")),
         }
     }
 }

@@ -21,6 +21,7 @@ use super::network::{MILLI, Nanos, SimulatedNetwork};
 use super::plan::Plan;
 use super::random::Random;
 use super::recovery;
+use super::returns;
 use super::slow_link::{BALLAST_BYTES, SlowLink, propose_ballast};
 use super::votes::Votes;
 use super::watchers::watch_on;
@@ -85,7 +86,8 @@ impl Statistics {
 }
 
 /// A violation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{what}: {how}")]
 pub struct Failure {
     /// The violated invariant, or the kind of violation in the history.
     pub what: String,
@@ -93,17 +95,17 @@ pub struct Failure {
     pub at_ms: u64,
 }
 
-struct SimulatedCluster {
-    now: Nanos,
+pub(super) struct SimulatedCluster {
+    pub now: Nanos,
     plan: Plan,
     random: Random,
-    network: SimulatedNetwork,
-    members: Vec<Member>,
-    shared: Shared,
+    pub network: SimulatedNetwork,
+    pub members: Vec<Member>,
+    pub shared: Shared,
     invariants: Invariants,
     applied: AppliedEntries,
     faults: Faults,
-    clients: Runtime,
+    pub clients: Runtime,
     context: ClientContext,
     time: Arc<AtomicU64>,
 }
@@ -130,12 +132,20 @@ pub fn run(
     // The leader's clock times leases, and may be off.
     let options = Options { lease_times: cluster.plan.drift == 0, ..Options::default() };
     let failure = found.or_else(|| check_history(&lines, &options, cluster.now));
-    let outcome = Outcome {
+    let mut outcome = Outcome {
         seed,
         failure,
         digest: cluster.digest(&lines),
         statistics: cluster.statistics(&lines),
     };
+    if let Some(fault) = cluster.plan.returning
+        && outcome.failure.is_none()
+    {
+        let size = cluster.plan.members;
+        drop(cluster);
+        let second = SimulatedCluster::new(seed, Some(1), &directory.join("returns"))?;
+        outcome.failure = returns::run(second, size, fault)?;
+    }
     Ok((outcome, lines))
 }
 
@@ -311,12 +321,12 @@ impl SimulatedCluster {
         (targets, &mut self.faults)
     }
 
-    fn failure(&self, what: impl Into<String>, how: impl Into<String>) -> Failure {
+    pub fn failure(&self, what: impl Into<String>, how: impl Into<String>) -> Failure {
         Failure { what: what.into(), how: how.into(), at_ms: self.now / MILLI }
     }
 
-    /// Advances the simulation by one step.
-    fn step(&mut self, with_faults: bool) -> anyhow::Result<Option<Failure>> {
+    /// Runs network, members and clients for one step. Returns the members that a fault has stopped in a write.
+    pub fn advance(&mut self) -> Vec<usize> {
         let elapsed = self.plan.step;
         self.now += elapsed;
         determinism::set_time(self.now);
@@ -333,6 +343,13 @@ impl SimulatedCluster {
         }
         let pause = Duration::from_nanos(elapsed);
         self.clients.block_on(async { tokio::time::sleep(pause).await });
+        down
+    }
+
+    /// Advances the simulation by one step.
+    fn step(&mut self, with_faults: bool) -> anyhow::Result<Option<Failure>> {
+        let elapsed = self.plan.step;
+        let down = self.advance();
         if let Err(ViolatedInvariant { invariant, how }) = self.invariants.check(&self.members) {
             return Ok(Some(self.failure(invariant, how)));
         }

@@ -103,9 +103,9 @@ impl DatabaseFile {
         super::import(&source, values).map_err(|error| self.error(error))
     }
 
-    /// The index of the last log entry that the file holds, and the members.
-    pub(super) fn position(&self) -> Result<(u64, Vec<super::messages::Member>), SnapshotError> {
-        super::import::position(&self.source).map_err(|error| self.error(error))
+    /// The index of the last log entry that the file holds.
+    pub(super) fn saved_index(&self) -> Result<u64, SnapshotError> {
+        super::import::saved_index(&self.source).map_err(|error| self.error(error))
     }
 
     pub(in crate::snapshot) fn scan(&self) -> Result<Scan, SnapshotError> {

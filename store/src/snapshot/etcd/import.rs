@@ -68,11 +68,10 @@ pub(in crate::snapshot) fn import(
     })
 }
 
-pub(super) fn position(source: &dyn Source) -> Result<(u64, Vec<messages::Member>), ImportError> {
+pub(super) fn saved_index(source: &dyn Source) -> Result<u64, ImportError> {
     let reader = Reader::open(source)?;
     let mut buckets = Buckets::list(&reader)?;
-    let meta = buckets.read(b"meta", MetaBucket::default(), MetaBucket::take)?;
-    Ok((meta.index, buckets.read(b"members", Vec::new(), take_member)?))
+    Ok(buckets.read(b"meta", MetaBucket::default(), MetaBucket::take)?.index)
 }
 
 /// The reason why an entry is refused.

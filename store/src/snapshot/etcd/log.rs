@@ -49,8 +49,6 @@ struct Entry {
 struct HardState {
     #[prost(uint64, tag = "1")]
     term: u64,
-    #[prost(uint64, tag = "3")]
-    commit: u64,
 }
 
 #[derive(Message)]
@@ -68,8 +66,7 @@ pub(super) struct Tail {
     pub has_run: bool,
     /// The members that the segment adds.
     pub added: Vec<Member>,
-    last_index: u64,
-    commit: u64,
+    pub last_index: u64,
 }
 
 impl Tail {
@@ -110,7 +107,6 @@ impl Tail {
         } else if record.kind == STATE
             && let Ok(state) = HardState::decode(data)
         {
-            self.commit = state.commit;
             self.has_run |= state.term > 1;
         } else if record.kind == ENTRY
             && let Ok(entry) = Entry::decode(data)
@@ -123,20 +119,14 @@ impl Tail {
             }
         }
     }
-
-    /// The number of entries after the index `saved` that may have been acknowledged.
-    pub fn entries_after(&self, saved: u64, members: usize) -> u64 {
-        // A member that is alone commits whatever it writes. One of several may have entries that no quorum has seen.
-        let last = if members > 1 { self.commit } else { self.last_index };
-        last.saturating_sub(saved)
-    }
 }
 
 /// The number of entries that may have been acknowledged, and that the database of a member's directory lacks.
+///
+/// The log's commit index is no bound, since etcd acknowledges a write before it saves that index.
 pub fn unsaved_entries(member: &Path) -> Result<u64, SnapshotError> {
     let Some(database) = DatabaseFile::open(&member.join("snap/db"))? else { return Ok(0) };
-    let (saved, members) = database.position()?;
-    Ok(Tail::read(&member.join("wal"))?.entries_after(saved, members.len()))
+    Ok(Tail::read(&member.join("wal"))?.last_index.saturating_sub(database.saved_index()?))
 }
 
 #[cfg(test)]
@@ -144,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_whole_frame_of_its_kind_counts() {
+    fn the_last_whole_entry_counts_also_beyond_the_commit_index() {
         let frame = |kind, index| {
             let mut record =
                 Record { kind, data: Entry { index, ..Entry::default() }.encode_to_vec() }
@@ -157,6 +147,6 @@ mod tests {
             [frame(ENTRY, 7), frame(STATE, 7), frame(ENTRY, 8), frame(ENTRY, 9)[..10].to_vec()]
                 .concat();
         let tail = Tail::parse(&log);
-        assert_eq!((tail.entries_after(0, 1), tail.entries_after(0, 3)), (8, 7));
+        assert_eq!(tail.last_index, 8);
     }
 }

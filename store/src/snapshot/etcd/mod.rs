@@ -34,6 +34,6 @@ pub(super) use hash::hash_kv;
 pub(super) use import::import;
 use import::{ImportError, Imported};
 pub use log::unsaved_entries;
-pub(crate) use member::EtcdMember;
+pub(crate) use member::{EtcdHistory, EtcdMember};
 use scan::Scan;
 pub(super) use scan::scan;

@@ -51,6 +51,11 @@ impl Volume {
         self.root.join("data")
     }
 
+    /// The store's own directory in the data directory.
+    pub fn store(&self) -> PathBuf {
+        store::MemberFolder::new(&self.data()).store()
+    }
+
     pub fn saved(&self) -> PathBuf {
         self.root.join(SAVED)
     }

@@ -24,7 +24,7 @@ pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
     let lost = power_loss::lose_power(env, vec![slot]).await?;
     env.cluster.recover().await?;
     stop_with_index(&mut env.cluster.members[slot]).await?;
-    let data = env.cluster.members[slot].volume.data();
+    let data = env.cluster.members[slot].volume.store();
     let what = match damage {
         Some(damage) => damage.inflict(&data, &mut env.random()),
         None => std::fs::remove_file(data.join(VALUE_FILE)).map(|()| "no file of values".into()),
@@ -37,7 +37,7 @@ pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
 /// Stops a member so that its next start depends on the file of values.
 async fn stop_with_index(member: &mut Member) -> Result<(), ClusterError> {
     rolling_restart::stop(member).await?;
-    if !member.volume.data().join(INDEX).exists() {
+    if !member.volume.store().join(INDEX).exists() {
         return Err(member.misbehaved(format!("has stopped without writing {INDEX}")));
     }
     Ok(())

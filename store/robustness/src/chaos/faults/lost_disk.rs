@@ -1,6 +1,6 @@
 //! Faults: a member starts with an empty disk, or with a directory of another history.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::Environment;
 use super::retry::retry;
@@ -10,6 +10,7 @@ use crate::chaos::cluster::{ClusterError, Ended};
 const ELECTIONS: std::ops::Range<u64> = 5000..7000;
 /// Time within which a member must notice that it does not belong, on a busy machine.
 const REFUSAL: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(200);
 
 /// A minority misses writes. Then the others die, and one of them returns empty: together with the minority it
 /// would be a quorum without those writes.
@@ -36,13 +37,25 @@ pub async fn empty(env: &mut Environment) -> Result<String, ClusterError> {
     Ok(format!("{lost} lost its disk, and was alone with {behind}, which had missed writes"))
 }
 
-/// A member boots with its directory from an earlier cluster with the same flags, and must end.
+/// A member boots with its directory from an earlier cluster with the same flags, and must end. If all its peers have
+/// been replaced, the cluster passes for its own, and it must set the directory aside instead.
 pub async fn old_directory(env: &mut Environment) -> Result<String, ClusterError> {
     let slot = env.leader_or_any().await?;
     env.cluster.members[slot].put_back_former_directory()?;
     env.cluster.start(slot)?;
     let member = &mut env.cluster.members[slot];
-    match member.wait_ended(REFUSAL).await? {
+    let deadline = Instant::now() + REFUSAL;
+    let mut ended = None;
+    while ended.is_none() && Instant::now() < deadline {
+        if !store::set_aside::list(&member.volume.store()).is_empty() {
+            return Ok(format!(
+                "{} has set aside its directory from an earlier cluster",
+                member.name
+            ));
+        }
+        ended = member.wait_ended(POLL).await?;
+    }
+    match ended {
         Some(Ended::Code(1)) => {}
         other => {
             return Err(member.misbehaved(format!("has another history, and ended as {other:?}")));

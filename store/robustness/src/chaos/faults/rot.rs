@@ -30,7 +30,7 @@ async fn inject(env: &mut Environment, damage: Damage) -> Result<String, Cluster
     let (mut told, mut revision) = (Vec::new(), 0);
     for &slot in &slots {
         revision = insist(env, slot, put_uncached).await?;
-        let data = env.cluster.members[slot].volume.data();
+        let data = env.cluster.members[slot].volume.store();
         let what = damage.inflict(&data, &mut env.random()).map_err(io_error("damage", &data))?;
         told.push(format!("{} has {what}", env.cluster.members[slot].name));
     }

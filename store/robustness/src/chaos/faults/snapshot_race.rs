@@ -54,7 +54,7 @@ async fn hold_snapshot(cluster: &Cluster, slot: usize) -> Result<PathBuf, Cluste
 
 fn held_file(member: &Member) -> Result<PathBuf, ClusterError> {
     let is_held = member.controls.holds_snapshot()?;
-    let directory = member.volume.data().join("snap");
+    let directory = member.volume.store().join("snap");
     let files = std::fs::read_dir(&directory).map_err(io_error("list", &directory))?;
     let mut paths = files.flatten().map(|file| file.path());
     let unfinished = paths.find(|path| path.extension().is_some_and(|suffix| suffix == "tmp"));
