@@ -348,7 +348,7 @@ fn three_control_planes_share_new_keys_and_outlive_damaged_stores() {
     damage_log(&first, "/registry/");
     assert!(ask("server recover").err().contains("which is a quorum"));
     cluster.restart();
-    assert!(first.join("store.damaged").exists());
+    assert!(first.join("store/set-aside-1").exists());
     assert!(keys(&first).iter().all(|key| !leaked.contains(key)));
     assert!(keys(&second) == keys(&first) && keys(&third) == keys(&first));
     cluster.stop();

@@ -104,7 +104,7 @@ fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
     }
     damage_log(&directory.path().join("s3"), "/registry/");
     let third = start(3, "");
-    assert!(directory.path().join("s3/store.damaged").exists());
+    assert!(directory.path().join("s3/store/set-aside-1").exists());
     for (line, file) in changes {
         certs(line).ok();
         assert!(copies(file).iter().all(Option::is_some), "{file}");

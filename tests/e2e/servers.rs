@@ -77,6 +77,10 @@ impl Hosts {
         });
     }
 
+    fn shell(&self, script: &str) {
+        run(Command::new("sh").args(["-ec", script]).current_dir(&self.directory), "").ok();
+    }
+
     /// An attempt that an election interrupts may or may not count.
     fn create(&self, server: &str, what: &str) {
         until(what, || match self.kubectl(server, &format!("create {what}")) {
@@ -192,4 +196,79 @@ fn encryption_keys_change_once_all_servers_can_follow() {
     fs::remove_file(file(3)).expect("removed");
     let refusal = hosts.run(3, "server --runtime=hollow --node-name=h3").err();
     assert!(refusal.contains("encryption.yaml.last-good"), "{refusal}");
+}
+
+/// With a longer election timeout, which is also the time in which a starved leader has to call a lone server.
+const PATIENT_SERVER: &str =
+    "server --runtime=none --election-timeout=3000 --heartbeat-interval=300";
+
+/// Founds a cluster on host 2, and leaves a copy of its directory from before any other has joined.
+fn found_and_copy(hosts: &Hosts, flags: &str) -> Process {
+    let line = format!("{PATIENT_SERVER} --node-name=h2{flags}");
+    drop(hosts.start(2, &line));
+    hosts.shell("cp -a h2 copy");
+    hosts.start(2, &line)
+}
+
+fn joining(host: usize, flags: &str) -> String {
+    format!(
+        "{PATIENT_SERVER} --node-name=h{host} --server={} --token-file=copy/server-token{flags}",
+        url(2)
+    )
+}
+
+#[test]
+fn servers_whose_old_stores_return_join_again_and_acknowledge_nothing_before() {
+    let hosts = Hosts::up_to(4);
+    let first = found_and_copy(&hosts, "");
+    let [_second, third] = [3, 4].map(|host| hosts.start(host, &joining(host, "")));
+
+    // The disk of `store` is away for one start.
+    drop(third);
+    hosts.shell("mv h4/store disk; mkdir h4/store");
+    drop(hosts.start(4, &joining(4, "")));
+    hosts.shell("rm -r h4/store; ln -s ../disk h4/store");
+    let _third = hosts.start(4, &joining(4, ""));
+    hosts.shell("test -e disk/set-aside-1/member.json");
+
+    // The first machine, which has led, is put back, and starts before the others have a leader.
+    hosts.create(&url(3), "configmap order");
+    drop(first);
+    hosts.shell("rm -r h2; cp -a copy h2");
+    let _first = hosts.start(2, PATIENT_SERVER);
+    hosts.shell("test -e h2/store/set-aside-1/member.json");
+    hosts.shows(&url(2), "get configmap order -o name", "configmap/order");
+    eventually("three voters", || hosts.run(3, "server ls").stdout.matches("voter").count() == 2);
+}
+
+#[test]
+fn the_loser_at_a_witness_joins_again_also_with_a_copy_from_before_the_pair() {
+    let hosts = Hosts::up_to(4);
+    let flags = " --witness=198.51.100.4:2381";
+    let mut first = found_and_copy(&hosts, flags);
+    let _second = hosts.start(3, &joining(3, flags));
+    // Each round with the stores that the loser has kept after it.
+    for (name, change, kept) in [
+        ("outvoted", "true", "1"),
+        ("outvoted-again", "true", "1 2"),
+        ("put-back", "rm -r h2; cp -a copy h2", "1"),
+    ] {
+        // A new witness, whose only line of this kind is about the present pair.
+        let mut witness = Command::new(built("coracle"));
+        witness.current_dir(&hosts.directory).args(["witness", "--token-file=copy/witness-token"]);
+        witness.args(["--log-level=info", "--data-dir", name]);
+        let mut witness = hosts.hosts[2].enter(|| Process::start(witness));
+        witness.wait_for_log("either may be lost");
+        drop(first);
+        // The copy starts at once, before the other server has won.
+        if name != "put-back" {
+            witness.wait_for_log("goes on alone");
+        }
+        hosts.shell(change);
+        first = hosts.start(2, &format!("{PATIENT_SERVER}{flags}"));
+        hosts
+            .shell(&format!("for n in {kept}; do test -e h2/store/set-aside-$n/member.json; done"));
+        hosts.create(&url(3), &format!("configmap {name}"));
+        hosts.shows(&url(2), &format!("get configmap {name} -o name"), "configmap/");
+    }
 }

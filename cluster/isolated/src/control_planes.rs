@@ -1,14 +1,13 @@
 //! The start of an isolated cluster: its control planes in the order that their store needs, and then its workers.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
 
 use anyhow::{anyhow, ensure};
 use futures::StreamExt;
 use futures::future::LocalBoxFuture;
 use futures::stream::FuturesUnordered;
-use local::control_planes::{ControlPlane, IsolatedPlanes};
-use local::data_dir::{self, Entry};
+use local::control_planes::IsolatedPlanes;
+use local::data_dir;
 use run_process::faults::READ_ONLY;
 
 use super::admission;
@@ -29,7 +28,7 @@ impl Fleet {
             let planes = IsolatedPlanes::read(&self.plan.data_dir)?;
             let mut notes = planes.as_ref().map(prepare).transpose()?.unwrap_or_default();
             let all = planes.iter().flat_map(IsolatedPlanes::all);
-            let damaged_before: Vec<_> = all.map(|plane| (plane, damaged_store(plane))).collect();
+            let former_stores: Vec<_> = all.map(|plane| (plane, plane.former_stores())).collect();
             let (members, new): (Vec<_>, Vec<_>) =
                 (1..=self.roster.control_planes()).partition(|number| self.has_joined(*number));
             // Together, because none is ready without a quorum.
@@ -47,13 +46,13 @@ impl Fleet {
                 );
                 notes.push(note.replace('\n', "; "));
             }
-            for (plane, before) in damaged_before {
-                if damaged_store(plane) != before {
+            for (plane, before) in former_stores {
+                for kept in plane.former_stores().iter().filter(|kept| !before.contains(kept)) {
                     notes.push(format!(
-                    "the store of {} was damaged, and is rebuilt from the others; its former files are in {}",
-                    plane.name,
-                    Entry::DamagedStore.at(&plane.data_dir).display()
-                ));
+                        "the store of {} is rebuilt from the others; its former files are in {}",
+                        plane.name,
+                        kept.display()
+                    ));
                 }
             }
             // No node can join or turn ready then, and the start has to end so that somebody can make room.
@@ -134,9 +133,4 @@ fn prepare(planes: &IsolatedPlanes) -> anyhow::Result<Vec<String>> {
     );
     // The others may be a majority with the keys that they have.
     Ok(planes.share_keys().err().iter().map(|error| format!("{error:#}")).collect())
-}
-
-/// The inode of the store that the control plane has last found damaged.
-fn damaged_store(plane: &ControlPlane) -> Option<u64> {
-    Entry::DamagedStore.at(&plane.data_dir).metadata().ok().map(|found| found.ino())
 }

@@ -272,6 +272,10 @@ impl Fleet {
     async fn invite(&self, number: u32) -> anyhow::Result<JoinCredentials> {
         let key = Entry::Pki.at(&self.plan.data_dir).join("ca.key");
         ensure!(key.exists(), "its certificates cannot be signed without {}", key.display());
+        ensure!(
+            !self.plan.options.api.access.refuses_bootstrap_tokens(),
+            "it joins by a bootstrap token, which --enable-bootstrap-token-auth=false refuses"
+        );
         let mut spec = json!({"taints": self.plan.options.parts.marks.taints(number)});
         if let (Ground::FirstNode(first), Some(node)) =
             (&self.ground, self.roster.further_node(number))

@@ -175,6 +175,11 @@ impl ControlPlane {
     pub fn pki(&self) -> PathBuf {
         Entry::Pki.at(&self.data_dir)
     }
+
+    /// The stores that it has set aside.
+    pub fn former_stores(&self) -> Vec<PathBuf> {
+        store::set_aside::list(&data_dir::store_path(&self.data_dir))
+    }
 }
 
 /// A shared file that differs from its original.

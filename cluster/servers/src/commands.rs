@@ -1,7 +1,7 @@
 //! `coracle server` and its commands.
 
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use base64::Engine;
@@ -13,6 +13,8 @@ use local::output;
 use run::up::directory::DataDir;
 use run::up::life;
 use run::up::preload::Preload;
+use run_process::host::shell::start_again;
+use run_process::host::signals::{Signals, StoppedAtOnce};
 use run_process::host::{rootless, runtime};
 use run_process::supervisor::Supervisor;
 use serde_json::{Value, json};
@@ -23,7 +25,7 @@ use crate::arguments::{ClusterFlags, Command};
 use crate::membership::FIXED_MEMBERS;
 use crate::protocol::{Listed, call};
 use crate::state::State;
-use crate::{Server, recovery, witness};
+use crate::{Server, recovery};
 
 pub fn manage(command: Command) -> anyhow::Result<()> {
     runtime::serve(perform(command))
@@ -52,14 +54,12 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let server = Server::new(flags, &options, &data_dir, &supervisor)?;
     let result = life::run(&server, &supervisor, &options, &data_dir, preload, started);
     rootless::leave();
-    // The number of isolated control planes is fixed, also against `member remove` at the store's port.
-    if server.is_outvoted()
-        || server.is_removed() && run_process::inside::is_inside() && !options.etcd.is_external()
-    {
-        return witness::join_again(data_dir.path());
+    let has_failed = result.as_ref().is_err_and(|error| !error.is::<StoppedAtOnce>());
+    if server.is_displaced() && runtime::block_on(settle(&server, has_failed))? {
+        return Err(start_again());
     }
     if !server.is_removed() {
-        return result;
+        return server.refused_join().filter(|_| has_failed).map_or(result, Err);
     }
     State::update(data_dir.path(), |state| state.is_removed = true)?;
     let path = data_dir.path().display();
@@ -67,6 +67,15 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         "this server was removed from its cluster; `coracle clean --data-dir {path}` cleans up the host. The directory has the cluster's keys, and may have the only copy of volumes or of writes: keep it safe"
     );
     Ok(())
+}
+
+/// Learns the fate of a displaced server. True if it has to start again; one that was told to stop does not.
+async fn settle(server: &Server<'_>, has_failed: bool) -> anyhow::Result<bool> {
+    if has_failed {
+        return Signals::install()?.or_stop(server.rejoin()).await;
+    }
+    server.ask_roster(Duration::ZERO).await;
+    Ok(false)
 }
 
 /// The way to the servers.

@@ -16,7 +16,7 @@ use crate::token::Token;
 
 /// Time for the first server to come up, where all hosts start together. A damaged server waits as long for a quorum
 /// that rebuilds it, and then ends with its store intact.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
+pub const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
 /// At least a second, because the id of a new member depends on the time in seconds.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 

@@ -1,6 +1,6 @@
 //! The server's member of the store: joining as a learner, promotion, handing over, going on alone.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,11 +16,12 @@ use crate::{agent_tokens, join};
 
 /// Servers that can join at the same time, abandoned attempts included. A further one replaces an unfinished join.
 pub const MAX_LEARNERS: usize = 8;
-/// The store of a join that did not finish, kept until that happens again.
-const UNJOINED_STORE: &str = local::data_dir::Entry::UnjoinedStore.name();
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(100);
 /// Interval of the log's reminder that the start is waiting.
 const WAITING_NOTICE: Duration = Duration::from_secs(10);
+const QUORUM_NOTICE: &str = "waiting for a majority of the servers, which must reach this one's --peer-port; if they \
+    are permanently lost, see `coracle server recover --help`. If another server was restored or recovered, join that \
+    one with another --data-dir";
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Opens the member. A new one joins through `contacts`, if there are any.
@@ -34,7 +35,12 @@ pub async fn open(
     let state = State::read(data_dir.path())?;
     if state.has_no_vote && !contacts.is_empty() && Embedded::exists_in(&data_dir.store()) {
         // Its member may be gone, or known under an address that was wrong.
-        set_aside(data_dir.path(), UNJOINED_STORE)?;
+        let id = store::set_aside::member_id(&data_dir.store());
+        if id.is_some() && id == state.joining_member {
+            set_unjoined_aside(data_dir.path())?;
+        } else {
+            set_aside(data_dir.path(), "a join was not finished with this server's store")?;
+        }
         tokio::time::sleep(join::RETRY_PAUSE).await;
     }
     let joins = !Embedded::exists_in(&data_dir.store()) && !contacts.is_empty();
@@ -89,22 +95,46 @@ async fn add(
             peers.into_iter().map(|peer_urls| InitialMember { name: String::new(), peer_urls });
         config.cluster.initial.extend(others);
     }
-    Ok(Embedded::open(config).await?)
+    let store = Embedded::open(config).await?;
+    State::update(data_dir.path(), |state| state.joining_member = Some(store.member_id()))?;
+    Ok(store)
 }
 
-/// Renames the stopped store to `name`, in place of an earlier one. Only for a store whose writes the
-/// others have.
-pub fn set_aside(data_dir: &Path, name: &str) -> anyhow::Result<()> {
-    let former = data_dir.join(name);
+/// Sets the stopped store aside, so that the next start joins as a new member.
+pub fn set_aside(data_dir: &Path, reason: &str) -> anyhow::Result<()> {
+    let kept = move_store(data_dir)?;
+    tracing::warn!("{reason}; it is in {} now, and the server joins again", kept.display());
+    Ok(())
+}
+
+/// As [`set_aside`], for the store of a member that never asked for its vote. It replaces the last such store, or a
+/// service whose join keeps failing would fill the disk.
+///
+/// No other store may be deleted. This one has counted for no quorum, so each acknowledged write in it was on a
+/// majority of the voters without it, and their stores are kept.
+fn set_unjoined_aside(data_dir: &Path) -> anyhow::Result<()> {
+    let kept = move_store(data_dir)?;
+    let unjoined = kept.with_file_name(format!("{}unjoined", store::set_aside::PREFIX));
     // If that fails, so does the rename.
-    let _ = std::fs::remove_dir_all(&former);
-    base::file::rename(&store_path(data_dir), &former, base::file::Survives::PowerLoss)
-        .with_context(|| format!("cannot move the store to {}", former.display()))
+    let _ = std::fs::remove_dir_all(&unjoined);
+    base::file::rename(&kept, &unjoined, base::file::Survives::PowerLoss)
+        .with_context(|| format!("cannot move the store to {}", unjoined.display()))?;
+    tracing::warn!(
+        "the store of an unfinished join is in {} now, and the server joins again",
+        unjoined.display()
+    );
+    Ok(())
+}
+
+fn move_store(data_dir: &Path) -> anyhow::Result<PathBuf> {
+    // Without a store, a server that has joined never founds a cluster.
+    State::update(data_dir, |state| state.has_joined = true)?;
+    Ok(store::set_aside::move_store(&store_path(data_dir))?)
 }
 
 /// Returns once the member is part of its cluster, as a learner or a voter, and has caught up with a quorum.
 pub async fn wait_for_quorum(store: &Embedded) {
-    with_notices(async {
+    with_notices(QUORUM_NOTICE, async {
         let _ = store.ready().wait_for(|is_ready| *is_ready).await;
         while !catch_up(store).await {
             tokio::time::sleep(ATTEMPT_PAUSE).await;
@@ -115,7 +145,7 @@ pub async fn wait_for_quorum(store: &Embedded) {
 
 /// Returns once the known member votes.
 pub async fn become_voter(store: &Embedded) {
-    with_notices(async {
+    with_notices(QUORUM_NOTICE, async {
         while store.is_learner() && store.member_promote(store.member_id()).await.is_err() {
             tokio::time::sleep(ATTEMPT_PAUSE).await;
         }
@@ -123,13 +153,14 @@ pub async fn become_voter(store: &Embedded) {
     .await;
 }
 
-/// Unbounded: other servers may start at any time.
-async fn with_notices(waiting: impl Future<Output = ()>) {
+/// Repeats `notice` in the log while it waits. Unbounded: other servers may start at any time.
+pub async fn with_notices<T>(notice: &str, waiting: impl Future<Output = T>) -> T {
     let mut waiting = std::pin::pin!(waiting);
-    while tokio::time::timeout(WAITING_NOTICE, &mut waiting).await.is_err() {
-        tracing::warn!(
-            "waiting for a majority of the servers, which must reach this one's --peer-port; if they are permanently lost, see `coracle server recover --help`"
-        );
+    loop {
+        if let Ok(outcome) = tokio::time::timeout(WAITING_NOTICE, &mut waiting).await {
+            return outcome;
+        }
+        tracing::warn!("{notice}");
     }
 }
 

@@ -15,7 +15,7 @@ use store::{Embedded, Member};
 use tokio::sync::watch;
 
 use crate::member::MAX_LEARNERS;
-use crate::protocol::{Accepted, Applicant, Listed, refused};
+use crate::protocol::{Accepted, Applicant, Listed, NO_MEMBER, refused};
 use crate::roster::{Record, Roster};
 
 /// The refusal to remove an isolated control plane.
@@ -53,7 +53,7 @@ impl Membership {
         let listed = |known: Known| {
             let role = match (&self.store, known.member) {
                 (None, _) => "external",
-                (Some(_), None) => "none",
+                (Some(_), None) => NO_MEMBER,
                 (Some(store), Some(member)) if store.leader() == Some(member.id) => "leader",
                 (Some(_), Some(member)) if member.is_learner => "learner",
                 (Some(_), Some(_)) => "voter",

@@ -24,6 +24,8 @@ use serde::{Deserialize, Serialize};
 
 /// Purpose of the signature of [`Authority`].
 pub const AUTHORITY: &str = "authority";
+/// The [role](Listed::role) of a server that has a record, and no member.
+pub const NO_MEMBER: &str = "none";
 /// Longer than the two changes of members that a replacement takes.
 const TIMEOUT: Duration = Duration::from_secs(20);
 

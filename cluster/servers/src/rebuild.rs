@@ -4,16 +4,11 @@
 //! in a term, or help to elect a leader that lacks a committed entry. It therefore never runs again: the others
 //! remove it, which takes a quorum without it, and the server joins as a learner with a new id.
 
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
-
-use anyhow::{Context, ensure};
-use local::data_dir::{Entry, store_path};
+use anyhow::Context;
 use run::up::directory::DataDir;
 use store::OpenError;
 
 use crate::protocol::Applicant;
-use crate::state::State;
 use crate::{join, member};
 
 /// True for damage that other members can make up for. An only member, such as the winner at a witness, has none.
@@ -29,30 +24,13 @@ pub async fn give_up_member(
     own: &Applicant,
     others: &[String],
 ) -> anyhow::Result<()> {
-    let path = data_dir.path();
-    require_movable(path)?;
+    store::set_aside::check_movable(&data_dir.store())?;
     let kubeconfig = data_dir.kubeconfig();
     join::retry(others, async |server| join::apply(server, &kubeconfig, own).await).await.context(
         "it is rebuilt only while a majority of the servers runs without it; start them and then \
          this one, or see `coracle server recover --help`",
     )?;
-    // Without a store, a server that has joined never founds a cluster.
-    State::update(path, |state| state.has_joined = true)?;
-    member::set_aside(path, Entry::DamagedStore.name())?;
-    tracing::warn!("the damaged store is in {}", Entry::DamagedStore.at(path).display());
+    member::set_aside(data_dir.path(), "the store is damaged")?;
     tokio::time::sleep(join::RETRY_PAUSE).await;
-    Ok(())
-}
-
-/// A rename fails for a mount point, and would leave the disk behind a link unused.
-pub fn require_movable(data_dir: &Path) -> anyhow::Result<()> {
-    let store = store_path(data_dir);
-    let found = store.symlink_metadata()?;
-    ensure!(
-        found.is_dir() && found.dev() == data_dir.metadata()?.dev(),
-        "{} is a link or has a disk of its own; check that disk, move the directory's content away, \
-         and try again",
-        store.display()
-    );
     Ok(())
 }

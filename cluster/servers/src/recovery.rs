@@ -1,12 +1,13 @@
 //! Servers without a quorum: the diagnosis for `list` and `remove`, and `coracle server recover`.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use base::file::{self, Survives};
 use base::order::CollectOrdered;
 use local::control_planes::{ControlPlane, IsolatedPlanes};
-use local::data_dir::{Entry, lock, mark_replaced, store_path};
+use local::data_dir::{lock, mark_replaced, store_path};
 use local::files::cannot;
 use run::up::tls::peer_client;
 use store::membership::Census;
@@ -63,16 +64,18 @@ pub async fn recover_isolated(planes: &IsolatedPlanes) -> anyhow::Result<()> {
     let survivor = if planes.is_split() { first } else { choose_survivor(planes).await? };
     if survivor.name != first.name {
         let own = store_path(&first.data_dir);
-        rebuild::require_movable(&survivor.data_dir)?;
+        require_movable(&survivor.data_dir)?;
+        let source = store_path(&survivor.data_dir);
         if own.exists() {
-            rebuild::require_movable(&first.data_dir)?;
-            member::set_aside(&first.data_dir, Entry::DamagedStore.name())?;
-            let aside = Entry::DamagedStore.at(&first.data_dir);
+            require_movable(&first.data_dir)?;
+            // Into the store that takes its place.
+            let aside = store::set_aside::next_path(&source);
+            file::rename(&own, &aside, Survives::PowerLoss).with_context(cannot("move", &own))?;
+            let aside = own.join(aside.file_name().unwrap_or_default());
             println!("the former store of {} is in {}", first.name, aside.display());
         }
         // First, or the next start might set the only store aside.
         State::update(&first.data_dir, |state| state.has_no_vote = false)?;
-        let source = store_path(&survivor.data_dir);
         file::rename(&source, &own, Survives::PowerLoss).with_context(cannot("move", &source))?;
     }
     for line in planes.set_others_aside()? {
@@ -83,6 +86,19 @@ pub async fn recover_isolated(planes: &IsolatedPlanes) -> anyhow::Result<()> {
         "the cluster has the state of {} now; start it, and the other control planes are rebuilt. \
          Keep their former stores, which may have the only copy of later writes",
         survivor.name
+    );
+    Ok(())
+}
+
+/// A rename fails for a mount point, and would leave the disk behind a link unused.
+fn require_movable(data_dir: &Path) -> anyhow::Result<()> {
+    let store = store_path(data_dir);
+    let found = store.symlink_metadata()?;
+    ensure!(
+        found.is_dir() && found.dev() == data_dir.metadata()?.dev(),
+        "{} is a link or has a disk of its own; check that disk, move the directory's content away, \
+         and try again",
+        store.display()
     );
     Ok(())
 }

@@ -20,6 +20,9 @@ pub struct State {
     /// URLs of the servers that the last recovery has given up. If they return, they are a second cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub abandoned: Vec<String>,
+    /// Peer URLs of the server against which this one has won at the witness, until there is a pair again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outvoted: Vec<String>,
     pub has_joined: bool,
     /// The [place](Self::place) of the cluster that it joined, if that was a copy beside its original. The two stores
     /// have the same identity, so nothing else keeps this server's backups apart from the original's.
@@ -27,6 +30,9 @@ pub struct State {
     pub joined_copy: Option<String>,
     /// True from a join until it asks for its vote. The store then has nothing that the others lack.
     pub has_no_vote: bool,
+    /// The member of the last join. A disk that is mounted later may bring the store of another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joining_member: Option<u64>,
     pub is_removed: bool,
 }
 

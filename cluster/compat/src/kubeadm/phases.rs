@@ -12,22 +12,45 @@ pub fn help<T>(phases: &[Phase<T>]) -> String {
     })
 }
 
-/// Splits `[phase NAME [all]] REST…`, where at most `others` words remain.
+/// kubeadm's names for the parts of a phase, separated by blanks. Those of `control-plane` and `upload-config` are
+/// refused, since the whole phase would restart or overwrite what the user has not named.
+fn sub_phases(phase: &str) -> &'static str {
+    match phase {
+        "certs" => {
+            "ca apiserver apiserver-kubelet-client front-proxy-ca front-proxy-client etcd-ca \
+             etcd-server etcd-peer etcd-healthcheck-client apiserver-etcd-client sa"
+        }
+        "kubeconfig" => "admin super-admin kubelet controller-manager scheduler",
+        "control-plane-prepare" => "download-certs certs kubeconfig control-plane",
+        "control-plane-join" => "etcd mark-control-plane",
+        _ => "",
+    }
+}
+
+/// Splits `[phase NAME [PART]] REST…`, where at most `others` words remain. A part stands for its whole phase, which
+/// can be repeated and keeps what is in order.
 pub fn split(words: &[String], others: usize) -> Result<(Option<&str>, &[String]), Usage> {
+    let parts = |name: &str| std::iter::once("all").chain(sub_phases(name).split_whitespace());
     let (only, rest) = match words {
-        [phase, name, all, rest @ ..] if phase == "phase" && all == "all" => {
+        [phase, name, part, rest @ ..]
+            if phase == "phase" && parts(name).any(|known| known == part) =>
+        {
             (Some(name.as_str()), rest)
         }
         [phase, name, rest @ ..] if phase == "phase" => (Some(name.as_str()), rest),
         _ => (None, words),
     };
-    if rest.len() > others {
-        return Err(Usage(
-            "unexpected argument: a phase runs whole, as `phase NAME`; --help lists them"
-                .to_owned(),
-        ));
+    if rest.len() <= others {
+        return Ok((only, rest));
     }
-    Ok((only, rest))
+    let way_out = match only {
+        Some(name) => {
+            let known: Vec<&str> = parts(name).collect();
+            format!("`phase {name}` takes only {}", known.join(", "))
+        }
+        None => "one phase runs as `phase NAME`; --help lists them".to_owned(),
+    };
+    Err(Usage(format!("unexpected argument: {way_out}")))
 }
 
 pub fn select<T>(
@@ -55,4 +78,34 @@ pub fn run<T>(phases: &[Phase<T>], state: &T) -> anyhow::Result<()> {
         println!("[{name}] {summary}");
         work(state).with_context(|| format!("phase {name}"))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sub_phase_stands_for_its_phase() {
+        for (line, others, expected) in [
+            ("phase certs apiserver", 0, Ok("certs")),
+            ("phase certs all", 0, Ok("certs")),
+            ("phase kubeconfig admin", 0, Ok("kubeconfig")),
+            ("phase control-plane-prepare certs api:6443", 1, Ok("control-plane-prepare api:6443")),
+            ("phase control-plane-prepare api:6443", 1, Ok("control-plane-prepare api:6443")),
+            ("phase certs apisever", 0, Err("takes only all, ca, apiserver, ")),
+            ("phase upload-config kubelet", 0, Err("takes only all")),
+            ("phase control-plane scheduler", 0, Err("takes only all")),
+            ("phase cleanup-node certs", 0, Err("takes only all")),
+            ("certs", 0, Err("`phase NAME`")),
+        ] {
+            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            match (split(&words, others), expected) {
+                (Ok((only, rest)), Ok(expected)) => {
+                    assert_eq!(format!("{} {}", only.unwrap(), rest.concat()).trim(), expected);
+                }
+                (Err(refusal), Err(expected)) => assert!(refusal.0.contains(expected), "{line}"),
+                _ => panic!("{line}: {expected:?} is expected"),
+            }
+        }
+    }
 }

@@ -44,7 +44,9 @@ pub fn check(data_dir: &Path) -> anyhow::Result<()> {
 pub fn check_store(data_dir: &Path) -> anyhow::Result<()> {
     let store = crate::data_dir::store_path(data_dir);
     // A store that has lost its identity file is salvaged or refused when it is opened, and never founded.
-    let has_store = store::Embedded::exists_in(&store) || store.join("wal.synced").exists();
+    let has_store = store::Embedded::exists_in(&store)
+        || store.join("wal.synced").exists()
+        || store::set_aside::is_rejoining(&store);
     ensure!(
         has_store || crate::data_dir::identity(data_dir).is_none(),
         "{} has had a cluster, and {} has no store now: mount its disk, or restore a backup. To begin anew \

@@ -89,27 +89,33 @@ impl Machine<'_> {
         }
     }
 
-    /// Stores that a salvage or a rebuild has set aside. Only a cluster that runs is known to do without them.
-    fn damaged_stores(&mut self) {
+    /// Stores that a salvage or a rejoin has set aside. Only a cluster that runs is known to do without them.
+    fn former_stores(&mut self) {
         let store = data_dir::store_path(self.path);
         let names = files::names(&store).unwrap_or_default();
         for name in names.iter().filter(|name| data_dir::matches("damaged-#", name)) {
-            self.damaged_store("Salvaged", &store.join(name));
+            let cause = "its files were damaged, and are replaced; check the disk";
+            self.former_store("Salvaged", cause, &store.join(name));
         }
         let planes = IsolatedPlanes::read(self.path).unwrap_or_default();
         let others = planes.into_iter().flat_map(|planes| planes.others).map(|one| one.data_dir);
         for directory in std::iter::once(self.path.to_owned()).chain(others) {
-            let kept = data_dir::Entry::DamagedStore.at(&directory);
-            if kept.exists() {
-                self.damaged_store("Rebuilt", &kept);
+            let of_earlier_release = data_dir::Entry::DamagedStore.at(&directory);
+            let stores = store::set_aside::list(&data_dir::store_path(&directory));
+            for kept in stores.into_iter().chain([of_earlier_release]).filter(|kept| kept.exists())
+            {
+                let cause = "it was copied anew from the other servers, after a failover at a witness, the return of \
+                    an old directory, or damage";
+                self.former_store("Rebuilt", cause, &kept);
             }
         }
     }
 
-    fn damaged_store(&mut self, reason: &str, kept: &Path) {
-        let message = "its files were replaced after damage, and the former ones may have the only copy of lost \
-            writes; check the disk and your objects before you remove them";
-        self.warn("store", reason, message, &format!("rm -r {}", quote(&kept.to_string_lossy())));
+    fn former_store(&mut self, reason: &str, cause: &str, kept: &Path) {
+        let message = format!(
+            "{cause}. The former files may have the only copy of lost writes, so check your objects before you remove them"
+        );
+        self.warn("store", reason, &message, &format!("rm -r {}", quote(&kept.to_string_lossy())));
     }
 
     fn stopped(&mut self) {
@@ -156,7 +162,7 @@ impl Machine<'_> {
             self.starting();
         } else {
             self.report.state = Phase::Running;
-            self.damaged_stores();
+            self.former_stores();
             self.nodes(&roster, &process);
         }
         if running.is_some() {

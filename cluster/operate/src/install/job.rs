@@ -44,8 +44,11 @@ impl Job {
         );
         let (flags, warning) = match Role::named(role) {
             Some(role) => settings::host_words::respell(role, flags)?,
-            None if role == "kubelet" => upstream::without_unread(flags)?,
-            None => (flags.to_vec(), None),
+            None if role == "kubelet" => upstream::without_unread(
+                flags,
+                <settings::kubelet::options::Options as clap::Args>::augment_args,
+            )?,
+            None => (flags.to_vec(), Vec::new()),
         };
         warning.iter().for_each(|warning| eprintln!("warning: {warning}"));
         let command = Role::named(role).map_or_else(|| (host.command)(role), Role::command);

@@ -57,6 +57,7 @@ pub fn kubelet(settings: &CommonOptions, config: &mut KubeletConfig) {
     }
     config.static_pods = owned(&settings.pod_manifest_path).map(|path| StaticPods { path, admit });
     config.policy.unsafe_sysctls.clone_from(&settings.allowed_unsafe_sysctls);
+    config.policy.refuses_tokens = settings.authentication_token_webhook == Some(false);
     config.volume_bin_max_age = settings.volume_bin_max_age;
     settings.resources.apply(config);
 }

@@ -67,6 +67,8 @@ pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
     options.check()?;
     let mut options = options.clone();
     options.network.follow_watched_directory();
+    // As upstream, 0.0.0.0 and :: leave the choice open.
+    options.node_ip.take_if(|address| address.is_unspecified());
     if options.node_ip.is_none() && options.address.is_unspecified() {
         options.node_ip = options.network.interface_address()?;
     }

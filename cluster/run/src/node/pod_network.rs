@@ -166,7 +166,7 @@ impl PodNetwork {
             ranges: chosen.ranges().iter().collect(),
             gateways: gateways.chain(ipv6_gateway).collect(),
             uses_cni,
-            has_other_ways: uses_cni || options.flannel_iface.is_some(),
+            underlay: options.flannel_iface.clone(),
         };
         if let Err(error) = reach::attach(pods) {
             release(&chosen.names()).await;

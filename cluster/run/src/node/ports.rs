@@ -15,6 +15,8 @@ use futures::future::join_all;
 use http_server::budget::Purpose;
 use http_server::{Client, Limits, Security};
 use ipnet::IpNet;
+use network::egress::OwnPort;
+use network::reach::{PodAccess, open_to_pods};
 use run_process::host::watch::HostWatch;
 use settings::node::metrics::MetricsOptions;
 use tokio::net::TcpListener;
@@ -45,6 +47,7 @@ pub struct Exposure {
 pub struct Bound {
     pub port: u16,
     pub listeners: Vec<TcpListener>,
+    _relayed: Option<OwnPort>,
 }
 
 impl Exposure {
@@ -112,17 +115,20 @@ impl Exposure {
             // For `localhost` and port forwarding, unless another cluster has it.
             listeners.extend(TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.ok());
         }
-        if self.opens_to_pods {
-            listeners.extend(network::reach::open_to_pods(SocketAddr::new(self.address, port))?);
-        }
-        Ok(Bound { port, listeners })
+        let for_pods = if self.opens_to_pods {
+            open_to_pods(SocketAddr::new(self.address, port))?
+        } else {
+            PodAccess::default()
+        };
+        listeners.extend(for_pods.listeners);
+        Ok(Bound { port, listeners, _relayed: for_pods.relayed })
     }
 
     /// Serves `pages` over plain HTTP to the clients that are admitted, until `stop`.
-    pub async fn serve(&self, bound: Option<Bound>, pages: Router, stop: &CancellationToken) {
+    pub async fn serve(&self, mut bound: Option<Bound>, pages: Router, stop: &CancellationToken) {
         let refusal: Router = Router::new().fallback(|| async { (StatusCode::FORBIDDEN, REFUSAL) });
         let mut servers = Vec::new();
-        for listener in bound.map(|bound| bound.listeners).unwrap_or_default() {
+        for listener in bound.iter_mut().flat_map(|bound| bound.listeners.drain(..)) {
             let (exposure, pages, refusal) = (self.clone(), pages.clone(), refusal.clone());
             let service = move |client: &Client| {
                 let is_admitted = client.address.is_some_and(|from| exposure.admits(from.ip()));

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use apiserver::ApiServer;
 use axum::Router;
@@ -188,7 +189,7 @@ impl ControlPlane {
         });
         assembly::api::supervise(&listeners, apiserver.clone(), insecure);
         if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {
-            serve_etcd(&listeners, etcd, store, tls);
+            serve_etcd(&listeners, etcd, store, tls, Duration::ZERO).await;
         }
         let started = Self {
             supervisor: supervisor.clone(),
@@ -267,14 +268,24 @@ async fn control(
     }
 }
 
-pub fn serve_etcd(stage: &Stage, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
+/// Serves the member's peers, and after `client_delay` its clients.
+pub async fn serve_etcd(
+    stage: &Stage,
+    listeners: EtcdListeners,
+    store: &Arc<Embedded>,
+    tls: &Tls,
+    client_delay: Duration,
+) {
     let EtcdListeners { client, peer, pages } = listeners;
+    stage.vital("store", |stop| serve_peers(store.clone(), peer, tls.etcd_peers.clone(), stop));
+    if !client_delay.is_zero() {
+        tokio::time::sleep(client_delay).await;
+    }
     let routes = ClientRoutes::new(store.clone(), stage.token());
     pages.get_or_init(|| routes.metrics());
     stage.vital("store", |stop| {
         serve(routes.all(), client, tls.etcd_clients.clone(), ConnectionLimits::default(), stop)
     });
-    stage.vital("store", |stop| serve_peers(store.clone(), peer, tls.etcd_peers.clone(), stop));
 }
 
 /// Expiry of the certificates, for the API server's metrics.

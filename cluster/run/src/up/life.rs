@@ -340,7 +340,7 @@ impl Life<'_> {
         stopper: &Stopper,
         signals: &mut Signals,
     ) -> PodFate {
-        let pods = stopper.decide(self.role.keeps_pods(), &nodes.real).await;
+        let pods = stopper.decide(self.role.keeps_pods().await, &nodes.real).await;
         if pods != PodFate::Kept {
             let mut all = nodes.real.all();
             if let Some(further) = &mut nodes.further {

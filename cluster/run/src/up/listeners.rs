@@ -78,6 +78,7 @@ impl Listeners {
         let insecure = options.insecure.bind().await?;
         let (listeners, mut notes) = bind_all(ip, &ports).await?;
         notes.extend(options.insecure.note());
+        notes.extend(options.api.access.audit.note());
         let mut listeners = listeners.into_iter();
         let apiserver = listeners.next().expect("there is a listener for every port");
         let etcd = match (listeners.next(), listeners.next()) {

@@ -266,18 +266,20 @@ impl Nodes {
         if let Some(plan) = plans.first() {
             let nodes = kubelet_lite::Nodes::new(handles);
             let address = listener.local_addr()?;
-            let mut for_pods = Vec::new();
+            let mut for_pods = network::reach::PodAccess::default();
             if plan.is_real && network::reach::is_closed() {
                 apiserver::dial_kubelet_at(&plan.name, address.ip());
                 for_pods = network::reach::open_to_pods(address)
                     .context("cannot open the kubelet's port to the pods")?;
             }
-            let listeners = with_ipv6(listener, &plan.pod_cidr)?.into_iter().chain(for_pods);
+            let listeners =
+                with_ipv6(listener, &plan.pod_cidr)?.into_iter().chain(for_pods.listeners);
+            let relayed = for_pods.relayed;
             self.server.vital("kubelet-listener", |stop| {
                 let servers = join_all(listeners.map(|listener| {
                     KubeletServer::serve(listener, tls.kubelet.clone(), nodes.clone(), stop.clone())
                 }));
-                servers.map(drop)
+                servers.map(move |_| drop(relayed))
             });
         }
         Ok(first)

@@ -120,13 +120,14 @@ async fn serve_component(
     stop: CancellationToken,
 ) {
     let exposure = component.address.map(|address| exposure.open_at(address)).unwrap_or(exposure);
-    let bound = exposure.bind(component.port).await;
+    let mut bound = exposure.bind(component.port).await;
     let ports = Vec::from_iter(bound.as_ref().map(|bound| Port::tcp("https", bound.port)));
     board.report(component.kind, Report { ports, ..Report::default() });
     let shared = Arc::new((exposure, Guard::within(admin), component.pages));
     let router = Router::new().fallback(move |request: Request| answer(shared.clone(), request));
     let mut servers = Vec::new();
-    for listener in bound.map(|bound| bound.listeners).unwrap_or_default() {
+    // Without root, pods reach the port only while `bound` lives.
+    for listener in bound.iter_mut().flat_map(|bound| bound.listeners.drain(..)) {
         let (tls, router, stop) = (tls.clone(), router.clone(), stop.clone());
         servers.push(
             apiserver::serve_within(LIMITS, listener, tls, router, Arc::default(), stop).boxed(),

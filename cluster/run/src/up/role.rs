@@ -67,7 +67,7 @@ pub trait Role {
     async fn withdraw(&self) {}
 
     /// True if the pods are left running for the next start.
-    fn keeps_pods(&self) -> bool {
+    async fn keeps_pods(&self) -> bool {
         false
     }
 

@@ -172,7 +172,10 @@ impl Services {
         // Otherwise a listener covers the bridge already.
         if is_on_loopback {
             match reach::open_to_pods(SocketAddr::new(self.bind_address, cluster.port)) {
-                Ok(listeners) => listeners.into_iter().for_each(|own| cluster.serve_on(own, tls)),
+                Ok(access) => {
+                    access.listeners.into_iter().for_each(|own| cluster.serve_on(own, tls));
+                    self.relayed_ports.extend(access.relayed);
+                }
                 Err(error) => tracing::warn!(%error, "pods cannot reach the API at {bridge}"),
             }
         }

@@ -1,5 +1,6 @@
 //! The steps that `up` takes for a server, in their order.
 
+mod displaced;
 mod identity;
 mod joining;
 mod opening;
@@ -40,7 +41,7 @@ use crate::protocol::Applicant;
 use crate::roster::Roster;
 use crate::state::State;
 use crate::token::{SERVER_FILE, Token, WITNESS_FILE};
-use crate::{join, member, pins, vip, witness};
+use crate::{join, member, pins, vip};
 
 /// Time for the proxies of all nodes to stop sending pods here, before the port closes.
 const DRAIN_DELAY: Duration = Duration::from_millis(500);
@@ -61,6 +62,8 @@ pub struct Server<'a> {
     /// The peer URL of a member that joins in this start.
     joins_at: OnceCell<String>,
     has_started: Cell<bool>,
+    /// The roster's answer, once the member is displaced.
+    is_listed: OnceCell<bool>,
     duties: Duties,
     /// Tasks that draw clients and work to this server.
     presence: Stage,
@@ -101,6 +104,7 @@ impl<'a> Server<'a> {
             member,
             joins_at: OnceCell::new(),
             has_started: Cell::new(false),
+            is_listed: OnceCell::new(),
             duties,
             presence,
             store_listeners,
@@ -197,18 +201,6 @@ impl<'a> Server<'a> {
     fn write_token(&self, file: &str, token: &Token) -> anyhow::Result<()> {
         token.write(&self.data_dir.path().join(file), &pins::authorities(self.data_dir.path())?)
     }
-
-    pub fn is_removed(&self) -> bool {
-        let has_no_member =
-            self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted();
-        !self.is_joining() && (self.duties.removed.is_cancelled() || has_no_member)
-    }
-
-    /// True if the other of two servers has gone on alone. A removal by command would be in the log.
-    pub fn is_outvoted(&self) -> bool {
-        let member = self.member.get().filter(|_| self.flags.witness.is_some());
-        member.is_some_and(|store| store.is_removed() && witness::pair_of(store).is_some())
-    }
 }
 
 #[async_trait(?Send)]
@@ -259,7 +251,8 @@ impl Role for Server<'_> {
         }
     }
 
-    fn keeps_pods(&self) -> bool {
+    async fn keeps_pods(&self) -> bool {
+        self.ask_roster(displaced::REMOVAL_TIMEOUT).await;
         !self.is_removed()
     }
 

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use certs::x509::Certificate;
@@ -9,13 +10,16 @@ use run::up::cluster_store::{ClusterStore, member_config};
 use run::up::control_plane::serve_etcd;
 use run::up::listeners::EtcdListeners;
 use run::up::tls::{Tls, peer_client};
-use store::{Config, Embedded, KeyRange, RangeRequest, Store};
+use store::{Config, Embedded, KeyRange, OpenError, RangeRequest, Store};
 use tokio::net::TcpListener;
 
 use super::Server;
 use crate::protocol::Applicant;
 use crate::roster::{Record, Roster};
 use crate::{join, member, rebuild, witness};
+
+/// Time in which a server without a leader wins at the witness, starts again and calls the other.
+const TAKEOVER_TIME: Duration = Duration::from_secs(10);
 
 impl Server<'_> {
     /// Returns once the store answers. `port` is the API's; `listeners` are `None` with an external etcd.
@@ -39,10 +43,16 @@ impl Server<'_> {
         );
         config.cluster.peer_tls = Some(peer_client(&self.data_dir.pki())?);
         let own = self.applicant(port, Some(peer_url.clone()));
+        let has_store = Embedded::exists_in(&self.data_dir.store());
         let member = self.open_member(config, &own).await?;
         let member = self.member.get_or_init(|| member);
         let token = self.remember(peer_url)?;
-        serve_etcd(&self.store_listeners, listeners, member, tls);
+        let wait = if has_store { self.time_for_a_leaders_call(member) } else { Duration::ZERO };
+        let store = ClusterStore::Member(member.clone());
+        tokio::select! {
+            () = serve_etcd(&self.store_listeners, listeners, member, tls, wait) => {}
+            failure = store.failed() => return Err(failure),
+        }
         if let Some(address) = self.flags.witness.clone() {
             let data_dir = self.data_dir.path().to_owned();
             let takeover = witness::Takeover {
@@ -54,11 +64,24 @@ impl Server<'_> {
             };
             self.presence.job("takeover", takeover, witness::Takeover::run);
         }
-        let store = ClusterStore::Member(member.clone());
         tokio::select! {
-            reached = self.reach_quorum(member) => reached.map(|()| store.clone()),
+            biased;
             failure = store.failed() => Err(failure),
+            reached = self.reach_quorum(member) => reached.map(|()| store.clone()),
         }
+    }
+
+    /// How long a server only listens before it serves. An only voter may be a copy from before the others joined, and
+    /// nothing but their leader's call tells it.
+    fn time_for_a_leaders_call(&self, member: &Embedded) -> Duration {
+        // The winner at a witness starts again in the middle of a failover.
+        let has_won = !self.state.outvoted.is_empty() && !self.state.others.is_empty();
+        if !member.is_only_voter() || has_won {
+            return Duration::ZERO;
+        }
+        // If this server was their leader, they have to elect another first.
+        let election = 2 * Duration::from_millis(self.options.timers.election_timeout);
+        if self.flags.witness.is_some() { election + TAKEOVER_TIME } else { election }
     }
 
     /// Opens the member, or a new one in place of a damaged one that the others can do without.
@@ -69,12 +92,13 @@ impl Server<'_> {
             Err(error) if rebuild::is_damage(&error) && !others.is_empty() => error,
             opened => return opened,
         };
+        let damage = damage.downcast::<OpenError>()?.without_advice();
         if others.len() == 1 && self.flags.witness.is_none() {
-            return Err(damage.context(
-                "the other server has no quorum to rebuild this one (see `coracle server recover --help`)",
-            ));
+            bail!(
+                "{damage}; the other server has no quorum to rebuild this one (see `coracle server recover --help`)"
+            );
         }
-        tracing::warn!("rebuilding this server's store from the other servers: {damage:#}");
+        tracing::warn!("rebuilding this server's store from the other servers: {damage}");
         let given_up = rebuild::give_up_member(self.data_dir, own, &contacts).await;
         given_up.with_context(|| format!("{} is damaged", self.data_dir.store().display()))?;
         member::open(config, self.data_dir, own, &contacts).await

@@ -11,4 +11,4 @@ mod takeover;
 mod wire;
 
 pub use self::serve::{Arguments, run};
-pub(super) use self::takeover::{Takeover, join_again, pair_of};
+pub(super) use self::takeover::{Takeover, pair_of};

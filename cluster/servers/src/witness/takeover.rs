@@ -1,18 +1,22 @@
-//! A server's side: enlisting at the witness, going on alone, and joining again after the other has.
+//! A server's side: enlisting at the witness, going on alone, and calling the other back.
 
-use std::path::{Path, PathBuf};
+use std::convert::Infallible;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use local::data_dir::Entry;
+use run::up::tls::peer_client;
 use store::Embedded;
+use store::membership::Census;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::ledger::{Intent, Pair, Verdict};
 use super::wire::{Exchange, Request, TIMEOUT};
-use crate::member::{open_alone, set_aside};
+use crate::member::open_alone;
 use crate::roster::catch_up;
 use crate::state::State;
 use crate::token::{Token, WITNESS_FILE};
@@ -23,8 +27,8 @@ const GRACE: Duration = Duration::from_secs(2);
 const START_GRACE: Duration = Duration::from_secs(10);
 /// Interval of enlisting, which finds a new pair and a witness that is down or new.
 const ENLIST_EVERY: Duration = Duration::from_secs(2);
-/// The store of a server that was outvoted, kept until that happens again.
-const FORMER_STORE: &str = local::data_dir::Entry::OutvotedStore.name();
+/// Interval at which a winner looks for the loser: well within the time for which a starting server only listens.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
 pub struct Takeover {
@@ -45,10 +49,21 @@ pub fn pair_of(store: &Embedded) -> Option<Pair> {
 impl Takeover {
     /// Returns at `stop`. After a takeover the program starts again, and adopts its pods.
     pub async fn run(self, stop: CancellationToken) {
-        let Some(pair) = stop.run_until_cancelled(self.win()).await else { return };
+        let pair = tokio::select! {
+            () = stop.cancelled() => return,
+            pair = self.win() => pair,
+            never = self.look_for_loser() => match never {},
+        };
         self.store.shutdown().await;
         // Only now is the log final.
         if pair_of(&self.store) == Some(pair) {
+            let members = self.store.logged_members().into_iter();
+            let loser = members
+                .filter(|member| member.id != self.store.member_id() && pair.contains(&member.id));
+            let urls = loser.flat_map(|member| member.peer_urls).collect();
+            if let Err(error) = State::update(&self.data_dir, |state| state.outvoted = urls) {
+                tracing::warn!("cannot note the other server's address: {error:#}");
+            }
             match open_alone(&self.data_dir, &self.name).await {
                 Ok(alone) => alone.shutdown().await,
                 Err(error) => tracing::error!("{error:#}"),
@@ -60,6 +75,31 @@ impl Takeover {
         }
     }
 
+    /// A loser that returns with a copy from before the pair knows no peer, and would serve alone. It gets a place as a
+    /// learner, so that this leader calls it.
+    async fn look_for_loser(&self) -> Infallible {
+        while self.store.known_members().len() == 1 {
+            let state = State::read(&self.data_dir).unwrap_or_default();
+            if state.outvoted.is_empty() || state.others.is_empty() {
+                break;
+            }
+            if let Err(error) = self.add_if_alone(&state.outvoted).await {
+                tracing::debug!("cannot call the other server: {error:#}");
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        std::future::pending().await
+    }
+
+    async fn add_if_alone(&self, urls: &[String]) -> anyhow::Result<()> {
+        let tls = peer_client(&Entry::Pki.at(&self.data_dir))?;
+        let census = Census::take(Vec::new(), urls.iter().cloned().collect(), tls).await;
+        if census.members().iter().filter(|member| !member.is_learner).count() == 1 {
+            self.store.member_add(urls, true).await?;
+        }
+        Ok(())
+    }
+
     async fn win(&self) -> Pair {
         let (mut leadership, mut grace, mut logged) = (self.store.leadership(), START_GRACE, None);
         loop {
@@ -67,6 +107,9 @@ impl Takeover {
                 timeout(grace, leadership.wait_for(|now| now.leader.is_some())).await.is_ok();
             grace = GRACE;
             if let Some(pair) = pair_of(&self.store).filter(|_| !self.store.is_removed()) {
+                if let Err(error) = State::update(&self.data_dir, |state| state.outvoted.clear()) {
+                    tracing::warn!("cannot forget the last takeover: {error:#}");
+                }
                 let intent = if is_led { Intent::Enlist } else { Intent::Claim };
                 let verdict = timeout(TIMEOUT, self.ask(pair, intent))
                     .await
@@ -122,13 +165,4 @@ impl Takeover {
             Err(error) => tracing::warn!("no verdict from --witness {}: {error}", self.address),
         }
     }
-}
-
-/// Puts the stopped store aside and starts the program again, which then joins as a new member.
-pub fn join_again(data_dir: &Path) -> anyhow::Result<()> {
-    tracing::warn!("the cluster has gone on without this server; joining it again");
-    // Without a store, a server that has joined never founds a cluster.
-    State::update(data_dir, |state| state.has_joined = true)?;
-    set_aside(data_dir, FORMER_STORE)?;
-    Err(run_process::host::shell::start_again())
 }

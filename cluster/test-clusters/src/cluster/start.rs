@@ -98,6 +98,9 @@ impl TestCluster {
         let (store, ranges) = (open_store(plan).await?, ranges.unwrap_or(SERVICE_RANGE.parse()?));
         let mut config = apiserver::Config::new(store, ranges, listener.local_addr()?);
         // Only encryption reads the prefix, and these settings have none.
+        if let Some(note) = plan.settings.api.access.audit.note() {
+            tracing::warn!("{note}");
+        }
         config.access = plan.settings.api.access.open("")?;
         config.access.encryption = backup.map(OpenedBackup::encryption).transpose()?.flatten();
         // An undo can be rehearsed too.

@@ -33,9 +33,9 @@ const PROGRAMS: [(&str, Part); 4] = [
 ];
 /// The flags by which the programs find each other, their keys and their runtime. One that ends in a dash stands
 /// for all that begin so.
-const WIRING: &str = "allow-privileged authentication-kubeconfig authorization-kubeconfig bootstrap-kubeconfig client-ca-file \
+const WIRING: &str = "authentication-kubeconfig authorization-kubeconfig bootstrap-kubeconfig client-ca-file \
     cluster-signing-cert-file cluster-signing-key-file cgroup-driver config container-runtime container-runtime-endpoint \
-    enable-bootstrap-token-auth etcd-cafile etcd-certfile etcd-keyfile etcd-servers flex-volume-plugin-dir kubeconfig \
+    etcd-cafile etcd-certfile etcd-keyfile etcd-servers flex-volume-plugin-dir kubeconfig \
     kubelet-certificate-authority kubelet-client- kubelet-preferred-address-types pod-infra-container-image proxy-client- \
     requestheader- root-ca-file service-account-key-file service-account-private-key-file service-account-signing-key-file \
     tls-cert-file tls-private-key-file";
@@ -103,6 +103,10 @@ impl Kubeadm {
         let is_wanted = match (part, name) {
             (Part::Store, _) => name == "quota-backend-bytes",
             (Part::Scheduler, "config") => true,
+            // Guards, which a move must not drop.
+            (Part::ApiServer, "allow-privileged" | "enable-bootstrap-token-auth") => {
+                base::text::parse_bool(value) == Some(false)
+            }
             (Part::Controllers, "controllers") => value != "*,bootstrapsigner,tokencleaner",
             // The API's advertised address is the node's too.
             (Part::Kubelet, "node-ip") => self.role() == Role::Agent,
@@ -132,6 +136,13 @@ impl Kubeadm {
         if let Some(text) = optional(&file)? {
             let mut document = settings::kubelet::config_file::parse(&text)
                 .with_context(|| file.display().to_string())?;
+            let name = "authentication-token-webhook";
+            if document.pointer("/authentication/webhook/enabled") == Some(&Value::Bool(false))
+                && self.is_carried(Part::Kubelet, name, "false")
+                && all.iter().chain(&of_unit).all(|(_, given, _)| given != name)
+            {
+                flags.add_argument(name, Part::Kubelet, name, "false");
+            }
             let is_kept = |field: &String| {
                 !WIRING_FIELDS.contains(&field.as_str()) && !self.without.contains(field)
             };
@@ -333,6 +344,41 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_guard_is_carried_over_only_if_it_was_on() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let root = Root(directory.path().to_owned());
+        std::fs::create_dir_all(root.at("/var/lib/kubelet"))?;
+        for allows in [true, false] {
+            let kubelet = json!({
+                "apiVersion": "kubelet.config.k8s.io/v1beta1",
+                "kind": "KubeletConfiguration",
+                "authentication": {"webhook": {"enabled": allows}},
+            });
+            std::fs::write(root.at(KUBELET_CONFIG), kubelet.to_string())?;
+            let of_api = ["allow-privileged", "enable-bootstrap-token-auth"];
+            let mut programs: [Named; 4] = Default::default();
+            programs[0].extend(of_api.map(|name| (name.to_owned(), allows.to_string())));
+            let host = Kubeadm {
+                root: root.clone(),
+                without: Vec::new(),
+                manifests: root.at(MANIFESTS),
+                programs,
+            };
+            let mut flags = Flags::new(Role::Server, directory.path());
+            host.add_settings(&mut flags)?;
+            let words = flags.finish().values.words();
+            for name in of_api.into_iter().chain(["authentication-token-webhook"]) {
+                assert_eq!(
+                    words.contains(&format!("--{name}=false")),
+                    !allows,
+                    "{name} in {words:?}"
+                );
+            }
+        }
+        Ok(())
+    }
 
     #[test]
     fn a_path_follows_the_nearest_mount() {

@@ -45,7 +45,7 @@ impl Place {
                 let unsaved = if is_final { store::snapshot::unsaved_entries(member)? } else { 0 };
                 ensure!(
                     unsaved == 0,
-                    "etcd was killed with {unsaved} writes in its log alone; start it once and stop it in order, or do without them by --snapshot {}",
+                    "etcd has {unsaved} entries in its log alone, which may be acknowledged writes; start it again, and give --snapshot a file of `etcdctl snapshot save` or `k3s etcd-snapshot save`, or do without them by --snapshot {}",
                     member.join("snap/db").display()
                 );
                 Ok(contents)
