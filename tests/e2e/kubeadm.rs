@@ -98,6 +98,15 @@ fn hosts_join_by_the_printed_commands_and_leave_by_reset() {
 }
 
 #[test]
+fn the_sub_phase_of_the_api_servers_certificate_adds_a_name() {
+    let host = Host::new(11);
+    host.kubeadm("init phase certs all").ok();
+    host.kubeadm("init phase certs apiserver --apiserver-cert-extra-sans new.example.com").ok();
+    let mut names = openssl(&["x509", "-noout", "-text", "-in", "data/pki/apiserver.crt"]);
+    assert!(run(names.current_dir(&host.directory), "").ok().contains("new.example.com"));
+}
+
+#[test]
 fn volumes_stay_through_a_reset_while_their_cluster_goes_on() {
     let first = Host::new(11);
     let printed = first.start("init --upload-certs", "a").ok();

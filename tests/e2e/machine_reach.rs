@@ -4,7 +4,9 @@
 use std::net::TcpListener;
 use std::process::Command;
 
-use tests::{Cluster, HOST_ADDRESS, Namespace, Shell, Up, as_nobody, eventually, get, ip, run};
+use tests::{
+    Cluster, HOST_ADDRESS, Namespace, Shell, Up, as_nobody, eventually, get, ip, run, until,
+};
 
 use crate::pod_network::kubectl;
 use crate::rootless::{Installed, prepare_host};
@@ -50,7 +52,10 @@ fn only_the_machine_reaches_each_cluster_of_root() {
     });
 
     clusters.iter_mut().for_each(Cluster::kill);
-    eventually("the machine's former routes", || routes() == before);
+    until(&format!("the machine's former routes, {before:?}"), || {
+        let now = routes();
+        if now == before { Ok(()) } else { Err(now) }
+    });
     // The second keeps its network, although the usual one is free now.
     clusters[1].restart();
     await_pod(&format!("{address}:80"), "pears");

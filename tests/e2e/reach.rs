@@ -13,12 +13,14 @@ use serde_json::json;
 use tests::{Cluster, HOST_ADDRESS, Namespace, Shell, TIMEOUT, Up, eventually, ip};
 
 use crate::firewalls::shell;
-use crate::pod_network::{call, kubectl, shows};
+use crate::pod_network::{call, kubectl, running, shows};
 use crate::rootless::Installed;
 use crate::services::in_pod;
 
 /// A second address of the host, on the same link.
 const OTHER_ADDRESS: &str = "198.51.100.9";
+/// An address of the host on another link.
+const VPN_ADDRESS: &str = "203.0.113.1";
 const HOST_PORT: u16 = 8000;
 /// A host port whose pod names [`OTHER_ADDRESS`].
 const NAMED_PORT: u16 = 8001;
@@ -26,6 +28,7 @@ const NODE_PORT: u16 = 30080;
 const INGRESS_PORT: u16 = 8081;
 const KUBELET_PORT: u16 = 10250;
 const PROXY_METRICS_PORT: u16 = 10249;
+const SCHEDULER_PORT: u16 = 10259;
 
 /// A neighbour that sends everything through a host that forwards.
 fn neighbour() -> Namespace {
@@ -118,6 +121,9 @@ fn serves_only_the_machine_and_the_pods(up: Up) -> (Cluster, Namespace) {
     kubectl(&cluster, &format!("patch service web --patch={external}")).ok();
     serves_web("127.0.0.1");
     assert!(kubectl(&cluster, "logs web").ok().contains("GET / 200"));
+    let node = cluster.field(&["pod", "web"], "{.spec.nodeName}");
+    let through_api = format!("get --raw /api/v1/nodes/{node}:{HOST_PORT}/proxy/");
+    assert!(kubectl(&cluster, &through_api).ok().contains("hello from web"));
 
     let node = cluster.field(&["pod", "web"], "{.status.hostIP}");
     in_pod(&cluster, &pod, || {
@@ -126,6 +132,7 @@ fn serves_only_the_machine_and_the_pods(up: Up) -> (Cluster, Namespace) {
         for target in [
             socket_at(&node, KUBELET_PORT),
             socket_at(&node, PROXY_METRICS_PORT),
+            socket_at(&node, SCHEDULER_PORT),
             socket_at("10.96.0.1", 443),
         ] {
             eventually(&target.to_string(), || {
@@ -156,9 +163,6 @@ fn serves_only_the_machine_and_the_pods(up: Up) -> (Cluster, Namespace) {
 #[test]
 fn a_second_host_reaches_nothing_of_roots_cluster_until_it_is_opened() {
     let (mut cluster, neighbour) = serves_only_the_machine_and_the_pods(Up::containers());
-    let node = cluster.field(&["pod", "web"], "{.spec.nodeName}");
-    let through_api = format!("get --raw /api/v1/nodes/{node}:{HOST_PORT}/proxy/");
-    assert!(kubectl(&cluster, &through_api).ok().contains("hello from web"));
     // The pods outlive the process, and so must their guard.
     cluster.kill();
     assert_eq!(reached(&neighbour), BTreeSet::new());
@@ -190,15 +194,93 @@ fn a_second_host_reaches_nothing_of_a_users_cluster() {
     serves_only_the_machine_and_the_pods(Up::containers().as_nobody(installed.binary()));
 }
 
-fn serves_at_one_address(up: Up) {
-    const VPN_ADDRESS: &str = "203.0.113.1";
+#[test]
+fn an_external_address_opens_no_cluster_of_the_mode_userspace() {
     let neighbour = neighbour();
+    let up = Up::containers().on_default_address().arg("--kube-proxy-arg=proxy-mode=userspace");
+    let (cluster, _) = start(up);
+    // The second port shows that the proxy has seen the change.
+    let ports = json!([{"name": "second", "port": 8082, "targetPort": 8080}]);
+    let patch = json!({"spec": {"externalIPs": [OTHER_ADDRESS, "198.51.100.10"], "ports": ports}});
+    kubectl(&cluster, &format!("patch service web --patch={patch}")).ok();
+    let service = cluster.field(&["service", "web"], "{.spec.clusterIP}");
+    shows("hello from web", || call(&format!("{service}:8082")));
+    assert_eq!(reached(&neighbour), BTreeSet::new());
+}
+
+#[test]
+fn a_later_range_of_services_is_closed_in_the_mode_userspace() {
+    const CLUSTER_IP: &str = "10.200.0.5";
+    let neighbour = neighbour();
+    let up = Up::containers().on_default_address().arg("--kube-proxy-arg=proxy-mode=userspace");
+    let (cluster, pod) = start(up);
+    let range = json!({
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "ServiceCIDR",
+        "metadata": {"name": "later"},
+        "spec": {"cidrs": ["10.200.0.0/24"]},
+    });
+    cluster.kubectl_with(&["create", "-f", "-"], &range.to_string()).ok();
+    let expose = format!("expose service web --name=later --port=8080 --cluster-ip={CLUSTER_IP}");
+    eventually("a Service of that range", || kubectl(&cluster, &expose).succeeded());
+    let serves = || shows("hello from web", || call(&format!("{CLUSTER_IP}:8080")));
+    serves();
+    in_pod(&cluster, &pod, serves);
+    assert_eq!(reached(&neighbour), BTreeSet::new());
+}
+
+/// Adds a link on which the neighbour is not, and gives the cluster its address.
+fn on_vpn(up: Up) -> Up {
     ip(&format!("link add vpn up type bridge\naddress add {VPN_ADDRESS}/24 dev vpn"));
-    let (_cluster, _) = start(up.on_default_address().arg(format!("--bind-address={VPN_ADDRESS}")));
-    neighbour.enter(|| serves_web(VPN_ADDRESS));
+    up.on_default_address().arg(format!("--bind-address={VPN_ADDRESS}"))
+}
+
+fn reaches_only_the_vpn_address(neighbour: &Namespace) {
     let addresses: BTreeSet<String> =
-        reached(&neighbour).iter().map(|socket| socket.ip().to_string()).collect();
+        reached(neighbour).iter().map(|socket| socket.ip().to_string()).collect();
     assert_eq!(addresses, BTreeSet::from([VPN_ADDRESS.to_owned()]));
+}
+
+fn serves_at_one_address(up: Up) {
+    let neighbour = neighbour();
+    let (_cluster, _) = start(on_vpn(up));
+    neighbour.enter(|| serves_web(VPN_ADDRESS));
+    reaches_only_the_vpn_address(&neighbour);
+}
+
+#[test]
+fn an_interface_for_the_pod_network_opens_no_other_link() {
+    serves_at_one_address(Up::containers().arg("--flannel-iface=vpn"));
+}
+
+#[test]
+fn a_cni_plugin_opens_no_other_link() {
+    let programs = tests::require_cni_plugins();
+    let neighbour = neighbour();
+    let files = tempfile::tempdir().expect("a temporary directory can be made");
+    let ipam = json!({
+        "type": "host-local",
+        "subnet": "10.244.9.0/24",
+        "dataDir": files.path(),
+        "routes": [{"dst": "0.0.0.0/0"}],
+    });
+    let plugins = json!([
+        {"type": "bridge", "bridge": "stock0", "isGateway": true, "ipam": ipam},
+        {"type": "portmap", "capabilities": {"portMappings": true}},
+    ]);
+    let list = json!({"cniVersion": "1.0.0", "name": "net", "plugins": plugins});
+    fs::write(files.path().join("10.conflist"), list.to_string()).expect("writable");
+    let up = Up::containers()
+        .arg("--cluster-cidr=10.244.0.0/16")
+        .arg(format!("--cni-conf-dir={}", files.path().display()))
+        .arg(format!("--cni-bin-dir={}", programs.display()));
+    let (cluster, _) = start(on_vpn(up));
+    neighbour.enter(|| serves_web(VPN_ADDRESS));
+    let api = socket_at("10.96.0.1", 443);
+    running(&cluster, "web").1.enter(|| {
+        eventually("the API", || TcpStream::connect_timeout(&api, Duration::from_secs(1)).is_ok());
+    });
+    reaches_only_the_vpn_address(&neighbour);
 }
 
 #[test]

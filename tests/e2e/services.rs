@@ -164,7 +164,7 @@ fn an_external_address_is_taken_unless_the_host_depends_on_it() {
     shell.ok(&format!(
         "echo nameserver {name_server} >/etc/resolv.conf
         ip route add 203.0.113.0/24 nexthop via {one_way} nexthop via {other_way}
-        coracle up -d --runtime containers --kube-proxy-arg=proxy-mode=userspace
+        coracle up -d --runtime containers --bind-address 0.0.0.0 --kube-proxy-arg=proxy-mode=userspace
         kubectl create service clusterip shop --tcp=8000; kubectl patch service shop -p '{patch}'"
     ));
     let is_own = |address: &str| UdpSocket::bind((address, 0)).is_ok();
@@ -339,7 +339,7 @@ fn the_proxy_runs_alone() {
     answered_by(&service, &["a"]);
     run(coracle().args(["proxy", "--cleanup"]), "").ok();
     assert!(!host("nft", "list tables").contains("kube-proxy"));
-    for (flag, advice) in [("--proxy-mode=x", "use nftables"), ("--master=x", "is not supported")] {
+    for (flag, advice) in [("--proxy-mode=x", "use nftables"), ("--master=x", "--kubeconfig")] {
         assert!(run(coracle().args(["proxy", flag]), "").err().contains(advice), "{flag}");
     }
 }

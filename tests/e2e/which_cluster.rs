@@ -1,7 +1,7 @@
 //! The choice of a cluster by the commands that act on one, and imports from an engine.
 
 use serde_json::json;
-use tests::{Content, Shell, write_oci};
+use tests::{Content, Shell, eventually, write_oci};
 
 /// A shell with `app.tar`, which has the image `app:dev`.
 fn shell() -> Shell {
@@ -150,11 +150,30 @@ fn an_import_asks_the_engines_and_creates_no_mistyped_directory() {
 }
 
 #[test]
+fn endpoints_win_over_the_variable_of_a_cluster() {
+    let shell = Shell::new().with_data_dir("data");
+    let urls = "--listen-client-urls http://127.0.0.1:3379 --advertise-client-urls http://127.0.0.1:3379 \
+        --listen-peer-urls http://127.0.0.1:3380";
+    let store = shell.ok(&format!("coracle store --data-dir other {urls} >log 2>&1 & echo $!"));
+    let put = "coracle ctl --endpoints 127.0.0.1:3379 put a b";
+    eventually("the other store, beside no cluster", || shell.run(put).succeeded());
+    shell.refuses(&format!("{put} --cluster-dir data"), "no cluster runs");
+    shell.ok(&format!("CORACLE_DATA_DIR= CORACLE_CLUSTER=gone {put}"));
+    shell.ok(&format!("coracle up -d --runtime none; {put}"));
+    // The cluster still lends its certificates.
+    let own = shell.ok("coracle ctl endpoint status | cut -d, -f1");
+    for endpoint in [own.as_str(), own.trim_start_matches("https://")] {
+        shell.ok(&format!("coracle ctl --endpoints {endpoint} get a"));
+    }
+    shell.ok(&format!("coracle down; {put}; kill {store}"));
+}
+
+#[test]
 fn inside_run_only_arguments_reach_another_cluster() {
     let shell = Shell::new();
     shell.ok("coracle up -d --runtime none; kubectl create configmap real");
     let script = r#"set -eux
-        export CORACLE_DATA_DIR=/var/lib/coracle KIND_CLUSTER_NAME=coracle ETCDCTL_ENDPOINTS=127.0.0.1:2379
+        export CORACLE_DATA_DIR=/var/lib/coracle KIND_CLUSTER_NAME=coracle ETCDCTL_ENDPOINTS=https://127.0.0.1:2379
         if coracle undo configmap/real --yes; then exit 1; fi
         for line in 'coracle down' 'coracle rm' 'coracle up -d --runtime hollow' 'coracle server' 'coracle reset -f' \
             'coracle ctl del --prefix /' 'coracle certs rotate-ca all' 'coracle cluster delete' 'kind delete cluster'; do

@@ -27,6 +27,8 @@ pub struct Policy {
     pub stream_idle_timeout: Option<Duration>,
     pub event_rate: Option<EventRate>,
     pub log_limits: LogLimits,
+    /// True if the kubelet's server takes only client certificates.
+    pub refuses_tokens: bool,
     /// The directory that `/logs/` serves.
     pub system_logs: Option<std::path::PathBuf>,
 }

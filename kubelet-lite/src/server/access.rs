@@ -115,9 +115,10 @@ impl Access {
     async fn authenticate(&self, headers: &HeaderMap) -> Result<User, Refusal> {
         let header =
             headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+        let nodes = self.nodes.get();
         if let Some((_, token)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+            && !nodes.iter().any(|node| node.policy.refuses_tokens)
         {
-            let nodes = self.nodes.get();
             let node = nodes.addressed(headers)?;
             let status =
                 self.review(node, "authentication", "TokenReview", json!({"token": token})).await?;

@@ -23,7 +23,7 @@ pub(super) async fn configz(
         "enableServer": true,
         "enableDebuggingHandlers": true,
         "enableSystemLogHandler": policy.system_logs.is_some(),
-        "authentication": {"webhook": {"enabled": true}, "anonymous": {"enabled": false}},
+        "authentication": {"webhook": {"enabled": !policy.refuses_tokens}, "anonymous": {"enabled": false}},
         "authorization": {"mode": "Webhook"},
         "cgroupDriver": "cgroupfs",
         "configMapAndSecretChangeDetectionStrategy": "Watch",

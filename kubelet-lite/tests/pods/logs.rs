@@ -192,27 +192,77 @@ async fn logs_go_through_the_apiserver_to_those_who_may() {
 
     // Certificates of the cluster that are not the apiserver's or an administrator's.
     let other = certs::client_config(ca, Some(&pki.apiserver_etcd_client));
-    assert!(ask_tls(address, other.expect("a configuration")).await.is_none(), "not of this CA");
+    assert!(
+        ask_tls(address, other.expect("a configuration"), "").await.is_none(),
+        "not of this CA"
+    );
     let node = pki.ca.issue(&certs::Leaf::client("system:node:n2", Some("system:nodes")));
     let node = certs::client_config(ca, Some(&node.expect("a certificate")));
-    let answer = ask_tls(address, node.expect("a configuration")).await.expect("an answer");
+    let answer = ask_tls(address, node.expect("a configuration"), "").await.expect("an answer");
     assert!(
         answer.starts_with("HTTP/1.1 403") && answer.contains("user=system:node:n2"),
         "{answer}"
     );
     let nobody = certs::client_config(ca, None).expect("a configuration");
-    assert!(ask_tls(address, nobody).await.is_none(), "a certificate is required");
+    assert!(ask_tls(address, nobody, "").await.is_none(), "a certificate is required");
     cancel.cancel();
     server.await.expect("the server ends");
 }
 
-/// The answer to `GET /healthz`, if the handshake lets it through.
-async fn ask_tls(address: SocketAddr, tls: Arc<rustls::ClientConfig>) -> Option<String> {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_kubelet_that_refuses_tokens_takes_only_certificates() {
+    let files = tempfile::tempdir().expect("a directory");
+    let host = certs::HostNames {
+        node_name: "n1".to_owned(),
+        addresses: vec![Ipv4Addr::LOCALHOST.into()],
+        service_address: None,
+    };
+    let pki = certs::ClusterPki::ensure(files.path(), &host).expect("a PKI");
+    let ca = pki.ca.certificate_pem();
+    let pair = pki.issue_kubelet_server(&host).expect("a certificate");
+    // The account has no rights, so 403 shows that its token was accepted.
+    for (refuses_tokens, expected) in [(false, "HTTP/1.1 403"), (true, "HTTP/1.1 401")] {
+        let cluster = Cluster::hollow().await;
+        let kubelet =
+            cluster.kubelet_with(|config| config.policy.refuses_tokens = refuses_tokens).await;
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address");
+        let tls = certs::server_config(&pair, ca, certs::ClientAuth::Optional, &["http/1.1"]);
+        let tls = tls.expect("a configuration");
+        let nodes = Nodes::new(vec![kubelet.node.clone()]);
+        let cancel = CancellationToken::new();
+        let server = tokio::spawn(KubeletServer::serve(listener, tls, nodes, cancel.clone()));
+
+        let path = "/api/v1/namespaces/default/serviceaccounts/default/token";
+        let issued = cluster.create(path, &json!({"spec": {}})).await;
+        let token = issued["status"]["token"].as_str().expect("a token");
+        let header = format!("authorization: Bearer {token}\r\n");
+        let nobody = certs::client_config(ca, None).expect("a configuration");
+        let answer = ask_tls(address, nobody, &header).await.expect("an answer");
+        assert!(answer.starts_with(expected), "{answer}");
+
+        let of_apiserver = certs::client_config(ca, Some(&pki.apiserver_kubelet_client));
+        let answer = ask_tls(address, of_apiserver.expect("a configuration"), "").await;
+        let answer = answer.expect("an answer");
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+        cancel.cancel();
+        server.await.expect("the server ends");
+        kubelet.stop().await;
+    }
+}
+
+/// The answer to `GET /healthz`, if the handshake lets it through. `headers` are whole lines.
+async fn ask_tls(
+    address: SocketAddr,
+    tls: Arc<rustls::ClientConfig>,
+    headers: &str,
+) -> Option<String> {
     let stream = TcpStream::connect(address).await.expect("a connection");
     let name = rustls::pki_types::ServerName::from(address.ip());
     let mut stream = tokio_rustls::TlsConnector::from(tls).connect(name, stream).await.ok()?;
-    let request = b"GET /healthz HTTP/1.1\r\nhost: n1\r\nconnection: close\r\n\r\n";
-    stream.write_all(request).await.ok()?;
+    let request =
+        format!("GET /healthz HTTP/1.1\r\nhost: n1\r\nconnection: close\r\n{headers}\r\n");
+    stream.write_all(request.as_bytes()).await.ok()?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.ok()?;
     Some(answer)

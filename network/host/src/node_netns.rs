@@ -17,7 +17,8 @@ use ipnet::Ipv4Net;
 use nix::sys::statfs::statfs;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use crate::{Error, netns};
+use crate::egress::OwnPort;
+use crate::{Error, Protocol, netns};
 
 static NODE: OnceLock<Node> = OnceLock::new();
 
@@ -94,6 +95,14 @@ pub fn open<T: Send + 'static>(
 pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     match host.parse::<Ipv4Addr>() {
         Ok(pod) if has(pod) => open(TcpSocket::new_v4)?.connect((pod, port).into()).await,
+        Ok(address) if let Some(own) = OwnPort::find(Protocol::Tcp, port) => {
+            // As for pods, the host's address stands for a closed cluster's sockets. Only the host's own can be bound.
+            let socket = TcpSocket::new_v4()?;
+            if !address.is_loopback() && socket.bind((address, 0).into()).is_ok() {
+                return socket.connect(own).await;
+            }
+            TcpStream::connect((address, port)).await
+        }
         _ => TcpStream::connect((host, port)).await,
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 
 use crate::config::Mode;
-use crate::model::{Change, Family, Frontend, Route};
+use crate::model::{Change, Exposure, Family, Frontend, Route};
 use crate::netlink::conntrack;
 use crate::netlink::link::{self, AddressLink};
 use crate::nftables::{Balancer, Table};
@@ -68,12 +68,26 @@ impl Dataplane {
             };
             changes.extend((old != new).then_some(Change { frontend, old, new }));
         }
-        let result = match self.mode {
+        let result = self.guard_cluster_ips(&changes).and_then(|()| match self.mode {
             Some(mode) if self.backends.is_empty() => self.install(mode).map(|()| mode),
             Some(mode) => self.write(mode, changes).map(|()| mode),
             None => self.choose_mode(),
-        };
+        });
         result.inspect_err(|_| self.backends.clear())
+    }
+
+    /// Tells the guard of a cluster with one address what is to be served, in any mode. An address that `changes` remove
+    /// is still in the kernel, so it stays guarded until the next call.
+    fn guard_cluster_ips(&self, changes: &[Change]) -> Result<(), Error> {
+        let former =
+            changes.iter().filter_map(|change| Some((&change.frontend, change.old.as_ref()?)));
+        let routes = self.routes.iter().chain(former);
+        let mut addresses = routes
+            .filter(|(_, route)| route.exposure == Exposure::ClusterIp)
+            .map(|(frontend, _)| frontend.address.ip());
+        network::reach::guard_cluster_ips(&mut addresses)
+            .map_err(io::Error::other)
+            .map_err(Error::io("keep other machines from the cluster IPs"))
     }
 
     /// Messages for the operator since the last call.

@@ -276,6 +276,9 @@ impl Proxy {
             .map(|service| Plan::on_host(service, &endpoints, &self.host))
             .unwrap_or_default();
         plan.confine(&self.settings.config);
+        if self.settings.exposes_external_addresses() {
+            plan.retain_external(|ip| ip.is_loopback() || network::reach::gateways().contains(&ip));
+        }
         if plan.routes.iter().any(|(_, route)| route.has_chosen_address()) {
             self.all_nodes.start();
         }

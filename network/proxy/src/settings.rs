@@ -184,6 +184,14 @@ impl Settings {
         })
     }
 
+    /// True if serving an external address would open a closed cluster. It may have no guard, and these modes
+    /// translate nothing before routing, so a guard cannot tell such a packet from one for the host's own programs.
+    pub(crate) fn exposes_external_addresses(&self) -> bool {
+        (matches!(self.config.mode, Mode::Ipvs | Mode::Userspace) || !reach::is_guarded())
+            && reach::is_closed()
+            && !network::node_netns::is_separate()
+    }
+
     /// The addresses to bind a health check node port to. IPv6's wildcard takes both families.
     pub(crate) fn health_addresses(&self) -> Vec<IpAddr> {
         let has_ipv6 = Family::V6.ranges(&self.service_ranges).next().is_some();

@@ -9,6 +9,7 @@ use nix::sched::{CloneFlags, setns};
 use crate::client::run;
 use crate::needs::unshare;
 use crate::network::isolate_network;
+use crate::wait::eventually;
 
 /// Runs `ip` with one command on each line.
 #[track_caller]
@@ -46,6 +47,8 @@ impl Namespace {
             ip(&format!("address add 198.51.100.{number}/24 dev eth0"));
             ip("link set lo up\nlink set eth0 up\nroute add default via 198.51.100.254");
         });
+        // The kernel passes the carrier on to the bridge and its routes a moment later.
+        eventually("a carrier", || !ip("route show dev host0").contains("linkdown"));
         host
     }
 

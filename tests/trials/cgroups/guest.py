@@ -20,7 +20,7 @@ SYSTEM = Path("/usr/lib/coracle-tests/guest")
 # What the guest needs to mount its root. It loads all others from there.
 BOOT_MODULES = ("virtio_pci", "virtio_blk", "9pnet_virtio", "9p", "overlay", "crc32c_generic", "ext4")
 SHELL_PORT, API_PORT = 22, 6443
-# Seconds for one step. Only a guest that hangs reaches it, however busy the host is.
+# Seconds for one step, by the host's clock.
 STEP_TIMEOUT = 1200
 # The guest's clock then counts instructions, so that a busy host causes no timeouts in it. It falls behind the host's.
 COUNTED_TIME = ("-icount", "shift=1")
@@ -48,9 +48,12 @@ class Guest:
 
     def run(self, script: str) -> str:
         """The output of a script of root, with its errors."""
-        with socket.create_connection(("127.0.0.1", SHELL_PORT), STEP_TIMEOUT) as connection:
-            connection.sendall(base64.b64encode(script.encode()) + b"\n")
-            status, _, output = connection.makefile(errors="replace").read().partition("\n")
+        try:
+            with socket.create_connection(("127.0.0.1", SHELL_PORT), STEP_TIMEOUT) as connection:
+                connection.sendall(base64.b64encode(script.encode()) + b"\n")
+                status, _, output = connection.makefile(errors="replace").read().partition("\n")
+        except OSError as error:
+            raise Failure(f"no answer to {script}: {error}") from error
         if status != "0":
             raise Failure(f"exit status {status or 'unknown'} of {script}:\n{output}")
         return output

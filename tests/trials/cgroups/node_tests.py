@@ -34,6 +34,13 @@ class Test:
         guest.run(f"{enter}\n{self.program} --include-ignored --exact {self.name}")
 
 
+def use_binary(guest: Guest, tests: list[Test], binary: Path) -> None:
+    """Puts `binary` where the tests look for `coracle`, since the emulation of an unoptimized one takes hours."""
+    # A test's program is target/PROFILE/build/PACKAGE/HASH/out/NAME.
+    for profile in {test.program.parents[4] for test in tests}:
+        guest.run(f"mount --bind {binary} {profile}/coracle")
+
+
 def select(listing: Path) -> list[Test]:
     """`listing` is nextest's list of the programs that it has built."""
     built = json.loads(listing.read_text())["rust-binaries"] if listing.exists() else {}

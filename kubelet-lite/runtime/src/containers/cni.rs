@@ -68,8 +68,7 @@ pub(super) fn capabilities(
     let mut runtime = Map::new();
     runtime.insert("io.kubernetes.cri.pod-annotations".to_owned(), json!(config.annotations));
     if !ports.is_empty() {
-        let ports = ports.iter().flat_map(network::reach::host_ports);
-        runtime.insert("portMappings".to_owned(), ports.map(|port| mapping(&port)).collect());
+        runtime.insert("portMappings".to_owned(), ports.iter().flat_map(mappings).collect());
     }
     let limits = bandwidth(&config.annotations).map_err(failed(SET_UP))?;
     if !limits.is_empty() {
@@ -107,12 +106,14 @@ pub(super) async fn delete(network: &NetworkRecord) -> Result<(), Error> {
     attachment.delete(&network.netns).await.map_err(failed(TEAR_DOWN))
 }
 
-fn mapping(port: &HostPort) -> Value {
-    json!({
-        "hostPort": port.host_port,
-        "containerPort": port.container_port,
-        "protocol": port.protocol.keyword(),
-        "hostIP": port.host_ip.map(|address| address.to_string()).unwrap_or_default(),
+fn mappings(port: &HostPort) -> impl Iterator<Item = Value> {
+    network::reach::host_ips(port).into_iter().map(|host_ip| {
+        json!({
+            "hostPort": port.host_port,
+            "containerPort": port.container_port,
+            "protocol": port.protocol.keyword(),
+            "hostIP": host_ip,
+        })
     })
 }
 

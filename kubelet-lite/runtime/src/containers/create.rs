@@ -118,6 +118,12 @@ impl Containers {
             }
             Ok(_) => Err(failed(START)(ShimError::UnexpectedReply)),
             Err(error) => {
+                if matches!(error, ShimError::Timeout) {
+                    // The shim may still start it, which would run beside the next attempt. It serves requests in order.
+                    let kill =
+                        Request::Signal { container: id.to_owned(), signal: nix::libc::SIGKILL };
+                    base::task::spawn(async move { _ = shim.call(kill).await });
+                }
                 let reason = error.to_string();
                 pod.update(|state| {
                     let entry = state.containers.get_mut(id);

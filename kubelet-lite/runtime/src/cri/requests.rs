@@ -41,11 +41,7 @@ pub fn sandbox(
         hostname: config.hostname.clone(),
         log_directory: text(&config.log_directory),
         dns: Some(m::Dns { servers, searches, options }),
-        port_mappings: ports
-            .iter()
-            .flat_map(network::reach::host_ports)
-            .map(|port| port_mapping(&port))
-            .collect(),
+        port_mappings: ports.iter().flat_map(port_mappings).collect(),
         linux: m::LinuxSandbox {
             cgroup_parent,
             security: m::SandboxSecurity {
@@ -80,8 +76,8 @@ fn namespaces(config: &SandboxConfig) -> m::Namespaces {
     }
 }
 
-fn port_mapping(port: &HostPort) -> m::PortMapping {
-    m::PortMapping {
+fn port_mappings(port: &HostPort) -> impl Iterator<Item = m::PortMapping> {
+    network::reach::host_ips(port).into_iter().map(|host_ip| m::PortMapping {
         protocol: match port.protocol {
             Protocol::Tcp => 0,
             Protocol::Udp => 1,
@@ -89,8 +85,8 @@ fn port_mapping(port: &HostPort) -> m::PortMapping {
         },
         container_port: port.container_port.into(),
         host_port: port.host_port.into(),
-        host_ip: port.host_ip.map(|address| address.to_string()).unwrap_or_default(),
-    }
+        host_ip,
+    })
 }
 
 /// The first field of a container that the runtime would ignore.

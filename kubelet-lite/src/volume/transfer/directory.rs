@@ -57,7 +57,11 @@ impl Directory {
     pub fn content(&self) -> io::Result<Content> {
         match optional(self.data().symlink_metadata())? {
             None => Ok(Content::Missing),
-            Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
+            Some(found) if !found.is_dir() => match Deed::behind(self.parent(), &self.path)? {
+                // A restore makes the link before the data, and may have ended between the two.
+                Some(deed) if !deed.data().try_exists()? => Ok(Content::Missing),
+                Some(_) | None => Err(io::ErrorKind::NotADirectory.into()),
+            },
             Some(_) if fs::read_dir(&self.path)?.next().is_none() => Ok(Content::Empty),
             Some(_) => Ok(Content::Files),
         }
@@ -79,18 +83,11 @@ impl Directory {
     /// Only one call for a volume may run at a time.
     pub fn restore(&self, input: &mut dyn Read) -> io::Result<()> {
         self.remove_unfinished()?;
-        let had_link = self.path.is_symlink();
         // A volume on a named disk has got its protection with its deed.
         if parent(parent(&self.staging)) == self.parent()
             && let Some(deed) = local_volumes::access::protect_entry(&self.path)?
         {
-            let outcome = Self::on_disk(&deed).restore(input);
-            // A link that leads nowhere would refuse the next attempt.
-            if !had_link && !deed.data().try_exists()? {
-                fs::remove_file(&self.path)?;
-                tree::remove(&deed.directory())?;
-            }
-            return outcome;
+            return Self::on_disk(&deed).restore(input);
         }
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.staging)?;
         let outcome = unpack(input, &self.staging)

@@ -24,7 +24,7 @@ impl OwnPort {
         })
     }
 
-    pub(super) fn find(protocol: Protocol, port: u16) -> Option<SocketAddr> {
+    pub(crate) fn find(protocol: Protocol, port: u16) -> Option<SocketAddr> {
         let all = all();
         let found = all.iter().find(|(own, socket)| *own == protocol && socket.port() == port);
         found.map(|(_, socket)| *socket)

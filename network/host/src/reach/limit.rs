@@ -20,6 +20,7 @@ struct Limit {
 }
 
 /// The pod network of this process's node.
+#[derive(Clone)]
 pub struct Pods {
     pub names: Names,
     /// The ranges of the whole cluster.
@@ -28,8 +29,8 @@ pub struct Pods {
     pub gateways: Vec<IpAddr>,
     /// True if CNI plug-ins attach the pods, to interfaces with names of their own.
     pub uses_cni: bool,
-    /// True if the pods of other hosts may arrive on any link, and not only through our tunnels or at the node's address.
-    pub has_other_ways: bool,
+    /// The name or an address of the interface for the pod network between hosts, if one is chosen.
+    pub underlay: Option<String>,
 }
 
 /// Limits the node to `address`. To be called before the node has a network.
@@ -52,16 +53,39 @@ pub fn addresses() -> Option<Vec<IpAddr>> {
     address().map(with_loopback)
 }
 
-/// A host port once for each address that is to have it. No pod widens the limit by naming another `hostIP`.
+/// A host port once for each IPv4 address that is to have it. No pod widens the limit by naming another `hostIP`.
 pub fn host_ports(port: &HostPort) -> Vec<HostPort> {
-    let Some(mut offered) = addresses() else { return vec![*port] };
+    let Some(offered) = offered_for(port) else { return vec![*port] };
+    let at = |address| HostPort { host_ip: Some(address), ..*port };
+    narrowed(port.host_ip, &offered).into_iter().map(at).collect()
+}
+
+/// The values of `hostIP` with which a CNI plug-in or a CRI runtime is to open a port, in both families. The empty one
+/// stands for all addresses.
+pub fn host_ips(port: &HostPort) -> Vec<String> {
+    match offered_for(port) {
+        Some(offered) => named_for_plugins(port.host_ip, &offered),
+        None => vec![port.host_ip.map(|own| own.to_string()).unwrap_or_default()],
+    }
+}
+
+fn named_for_plugins(host_ip: Option<Ipv4Addr>, offered: &[IpAddr]) -> Vec<String> {
+    let ipv4 = narrowed(host_ip, offered).into_iter().map(IpAddr::V4);
+    // IPv6 routes nothing from loopback, so a client of `localhost` would wait instead of trying 127.0.0.1.
+    let is_routed_ipv6 = |address: &IpAddr| address.is_ipv6() && !address.is_loopback();
+    let ipv6 =
+        offered.iter().copied().filter(|address| host_ip.is_none() && is_routed_ipv6(address));
+    ipv4.chain(ipv6).map(|address| address.to_string()).collect()
+}
+
+fn offered_for(port: &HostPort) -> Option<Vec<IpAddr>> {
+    let mut offered = addresses()?;
     // Without root the bridge has only the ports that name it, and the others are relayed to loopback.
     let is_on_bridge = port.host_ip.is_some_and(|own| gateways().contains(&own.into()));
     if is_on_bridge || !node_netns::is_separate() {
         offered.extend(gateways());
     }
-    let at = |address| HostPort { host_ip: Some(address), ..*port };
-    narrowed(port.host_ip, &offered).into_iter().map(at).collect()
+    Some(offered)
 }
 
 fn narrowed(host_ip: Option<Ipv4Addr>, offered: &[IpAddr]) -> Vec<Ipv4Addr> {
@@ -97,28 +121,31 @@ pub fn gateways() -> &'static [IpAddr] {
 pub fn attach(pods: Pods) -> Result<(), Error> {
     GATEWAYS.get_or_init(|| pods.gateways.clone());
     match LIMIT.get() {
-        Some(limit) if !node_netns::is_separate() && (is_closed() || !pods.has_other_ways) => {
+        Some(limit) if !node_netns::is_separate() => {
             guard::install(pods, limit.address, limit.service_ranges.clone())
         }
         Some(_) | None => guard::release(&pods.names),
     }
 }
 
-/// Lets the pods reach a listener of loopback at their node's address, from now on.
-///
-/// With root that is the bridge's address, and the caller has to serve the returned listeners too. Without root, the
-/// pods' connections are relayed to the listener itself.
-pub fn open_to_pods(listener: SocketAddr) -> io::Result<Vec<TcpListener>> {
-    if !listener.ip().is_loopback() {
-        return Ok(Vec::new());
-    }
-    if node_netns::is_separate() {
-        // The callers' listeners last as long as the process.
-        std::mem::forget(OwnPort::open(Protocol::Tcp, listener));
-        return Ok(Vec::new());
+/// The way by which pods reach a listener of loopback. It ends with its parts.
+#[derive(Default)]
+pub struct PodAccess {
+    /// With root, the sockets at the bridge's addresses, which the caller has to serve too.
+    pub listeners: Vec<TcpListener>,
+    /// Without root, the pods' connections are relayed to the listener itself.
+    pub relayed: Option<OwnPort>,
+}
+
+/// Lets the pods reach a listener of loopback at their node's address.
+pub fn open_to_pods(listener: SocketAddr) -> io::Result<PodAccess> {
+    if !listener.ip().is_loopback() || node_netns::is_separate() {
+        let relayed = OwnPort::open(Protocol::Tcp, listener);
+        return Ok(PodAccess { listeners: Vec::new(), relayed });
     }
     let listen = |gateway: &IpAddr| node_netns::listen(SocketAddr::new(*gateway, listener.port()));
-    gateways().iter().map(listen).collect()
+    let listeners = gateways().iter().map(listen).collect::<io::Result<_>>()?;
+    Ok(PodAccess { listeners, relayed: None })
 }
 
 #[cfg(test)]
@@ -137,6 +164,13 @@ mod tests {
             let offered = with_loopback(limit.parse().unwrap());
             assert_eq!(format!("{:?}", narrowed(host_ip.parse().ok(), &offered)), expected);
         }
+    }
+
+    #[test]
+    fn plugins_get_the_addresses_of_both_families() {
+        let offered = with_loopback("2001:db8::1".parse().unwrap());
+        assert_eq!(named_for_plugins(None, &offered), ["127.0.0.1", "2001:db8::1"]);
+        assert_eq!(named_for_plugins(Some(Ipv4Addr::LOCALHOST), &offered), ["127.0.0.1"]);
     }
 
     #[test]

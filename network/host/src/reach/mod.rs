@@ -9,8 +9,9 @@
 mod guard;
 mod limit;
 
-pub use guard::is_guarded;
 pub(crate) use guard::release;
+pub use guard::{guard_cluster_ips, is_guarded};
 pub use limit::{
-    Pods, address, addresses, attach, gateways, host_ports, is_closed, limit_to, open_to_pods,
+    PodAccess, Pods, address, addresses, attach, gateways, host_ips, host_ports, is_closed,
+    limit_to, open_to_pods,
 };

@@ -208,6 +208,11 @@ pub fn parse(chain: &[u8], key: &[u8]) -> Result<Key, &'static str> {
     let chain =
         chain.ok().filter(|all| !all.is_empty()).ok_or("has no PEM certificate in tls.crt")?;
     let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "has no PEM key in tls.key")?;
-    let pair = CertifiedKey::from_der(chain, key, &default_provider());
-    pair.map(Arc::new).map_err(|_| "has a key that is not supported or not the certificate's")
+    match certs::handshake::certified_key(chain, key, &default_provider()) {
+        Ok(pair) => Ok(Arc::new(pair)),
+        Err(rustls::Error::Other(_)) => Err(
+            "has a key that is not supported: RSA needs 2048 to 8192 bits, and ECDSA a NIST curve",
+        ),
+        Err(_) => Err("has a key that is not supported or not the certificate's"),
+    }
 }

@@ -190,7 +190,9 @@ mod tests {
     use super::*;
 
     fn is_accepted(local: &LocalAuthority, key: &Key, host: &str) -> bool {
-        let roots = certs::roots(local.authority.certificate_pem()).unwrap();
+        let authority = certs::x509::Certificate::from_pem(local.authority.certificate_pem());
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(authority.unwrap().der().into()).unwrap();
         let verifier =
             WebPkiServerVerifier::builder_with_provider(roots.into(), default_provider().into());
         let name = ServerName::try_from(host).unwrap();

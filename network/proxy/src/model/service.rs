@@ -178,11 +178,16 @@ impl Plan {
             self.routes.retain(|(frontend, route)| !is_relayed(frontend, route));
         }
         if let Some(own) = &config.external_addresses {
-            self.routes.retain(|(frontend, route)| {
-                matches!(route.exposure, Exposure::ClusterIp | Exposure::NodePort)
-                    || own.overlaps(IpNet::from(frontend.address.ip()))
-            });
+            self.retain_external(|address| own.overlaps(IpNet::from(address)));
         }
+    }
+
+    /// Removes the frontends at all external addresses that `is_served` rejects.
+    pub fn retain_external(&mut self, is_served: impl Fn(IpAddr) -> bool) {
+        self.routes.retain(|(frontend, route)| {
+            matches!(route.exposure, Exposure::ClusterIp | Exposure::NodePort)
+                || is_served(frontend.address.ip())
+        });
     }
 }
 

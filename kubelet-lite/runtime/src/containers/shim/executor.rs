@@ -25,8 +25,9 @@ use crate::containers::seccomp::Filter;
 
 /// Exit code of a container that could not be started, as in Docker.
 pub(super) const START_FAILED: i32 = 128;
-/// Timeout for a prepared process to execute its program; it takes microseconds.
-const EXEC_TIMEOUT_MS: u16 = 10_000;
+/// Timeout for a prepared process to execute its program. That is little work, but within the container's CPU limit, which
+/// may be a few millicores and used up. The node waits a minute for the shim.
+const EXEC_TIMEOUT_MS: u16 = 50_000;
 /// Longest error message, in bytes.
 pub(super) const ERROR_LIMIT: u64 = 4096;
 

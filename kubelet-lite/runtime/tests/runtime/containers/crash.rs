@@ -1,6 +1,7 @@
 //! Tests of crashes of the runtime, a shim or both. They need root.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -218,5 +219,47 @@ async fn many_pods_at_once() {
         let address = format!("{address}:8080");
         eventually("the pod answers", || async { get(&address).await.ok() }).await;
     }
+    node.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_that_were_given_up_do_not_queue_at_a_busy_shim() {
+    let node = Node::start().await;
+    let sandbox = node.sandbox("busy").await;
+    let id = node.run(&sandbox, node.container_config("idle", &["sleep", "600"])).await;
+    let command = ["/hello", "cat", "/proc/self/stat"].map(str::to_owned);
+    let next_pid = async || {
+        let output = node.runtime.exec_sync(&id, &command, Duration::from_secs(60)).await.unwrap();
+        let stat = String::from_utf8(output.stdout).unwrap();
+        stat.split(' ').next().unwrap().parse::<u32>().unwrap()
+    };
+    let before = next_pid().await;
+    let shim = shim_of(&node, &sandbox);
+    kill(shim, Signal::SIGSTOP).unwrap();
+    for _ in 0..5 {
+        tokio::time::timeout(Duration::from_millis(50), next_pid()).await.unwrap_err();
+    }
+    kill(shim, Signal::SIGCONT).unwrap();
+    // Each command takes a pid in the container, and only the first of the five was sent.
+    let after = next_pid().await;
+    assert!(after <= before + 2, "{before} {after}");
+    node.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_container_whose_start_was_given_up_does_not_run_later() {
+    let node = Node::start().await;
+    let sandbox = node.sandbox("late").await;
+    let config = node.container_config("late", &["sleep", "600"]);
+    let id = node.runtime.create_container(&sandbox.id, config).await.unwrap();
+    let shim = shim_of(&node, &sandbox);
+    kill(shim, Signal::SIGSTOP).unwrap();
+    node.runtime.start_container(&id).await.unwrap_err();
+    kill(shim, Signal::SIGCONT).unwrap();
+    eventually("the shim has ended it", || async {
+        let path = directory(&node, &sandbox).join("containers").join(&id).join("status.json");
+        std::fs::read_to_string(path).ok()?.contains("Exited").then_some(())
+    })
+    .await;
     node.finish().await;
 }

@@ -12,13 +12,7 @@ use super::socket::{GaugedSocket, Side};
 /// As [`Slot::relay`]. In a task that an [`Account`] runs, both sockets count for it.
 pub async fn relay(slot: &Slot, mut client: TcpStream, mut server: TcpStream) -> io::Result<()> {
     let Some(holder) = Holder::current() else { return slot.relay(&mut client, &mut server).await };
-    let speech = async {
-        tokio::select! {
-            ready = client.readable() => ready,
-            ready = server.readable() => ready,
-        }
-    };
-    if slot.while_silent(speech).await.transpose()?.is_none() {
+    if slot.while_silent(relay::first_byte(&client, &server)).await.transpose()?.is_none() {
         return Ok(());
     }
     holder.begin_tunnel();
