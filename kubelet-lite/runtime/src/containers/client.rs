@@ -5,13 +5,15 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdStream;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::io::{AsyncWriteExt, Interest};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::oneshot;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{mpsc, oneshot};
 
 use super::descriptors::{self, Ends};
 use super::directory::SHIM_SOCKET;
@@ -22,6 +24,8 @@ use super::protocol::{Decoder, ExitEvent, FRAME_LIMIT, Failure, Frame, Reply, Re
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The most that one stall of this process counts towards [`TIMEOUT`].
 const TIMEOUT_STEP: Duration = Duration::from_secs(1);
+/// Requests that may wait for a shim that does not read.
+const BACKLOG: usize = 4096;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ShimError {
@@ -29,6 +33,8 @@ pub(crate) enum ShimError {
     Disconnected,
     #[error("the pod's shim did not answer within {} s", TIMEOUT.as_secs())]
     Timeout,
+    #[error("the pod's shim has not read its last {BACKLOG} requests")]
+    Backlog,
     #[error("{0}")]
     Refused(String),
     /// The command is missing in the container, or is not a program.
@@ -42,9 +48,14 @@ pub(crate) enum ShimError {
 pub(crate) type Listener = Box<dyn Fn(Option<ExitEvent>) + Send + Sync>;
 
 /// A connection to a shim. Dropping it closes the connection; the shim goes on.
+///
+/// A shim serves requests in order, and a start in a throttled container can keep it for long. What a caller has given up
+/// meanwhile must not run afterwards. So a start is sent only once the shim has answered all earlier requests, and is
+/// undone if it then times out.
 #[derive(Debug)]
 pub(crate) struct ShimClient {
-    writer: tokio::sync::Mutex<OwnedWriteHalf>,
+    /// To a task, so that a caller who leaves cuts no frame short.
+    frames: mpsc::Sender<Vec<u8>>,
     waiting: Arc<Pending>,
     reader: tokio::task::AbortHandle,
 }
@@ -74,7 +85,9 @@ impl ShimClient {
         let (reader, writer) = stream.into_split();
         let waiting: Arc<Pending> = Arc::new(Mutex::new(Some(HashMap::new())));
         let reader = base::task::spawn(read(reader, waiting.clone(), listener)).abort_handle();
-        Self { writer: tokio::sync::Mutex::new(writer), waiting, reader }
+        let (frames, queued) = mpsc::channel(BACKLOG);
+        base::task::spawn(write(writer, queued));
+        Self { frames, waiting, reader }
     }
 
     /// Sends a request and waits for its reply.
@@ -92,8 +105,22 @@ impl ShimClient {
         }
     }
 
+    /// Sends a request whose outcome does not matter.
+    pub(crate) fn tell(&self, request: Request) {
+        let _ = self.send(request);
+    }
+
     async fn exchange(&self, request: Request) -> Result<Answer, ShimError> {
-        use std::sync::atomic::{AtomicU64, Ordering};
+        let Some(undo) = request.undo() else { return wait_for(self.send(request)?).await };
+        wait_for(self.send(Request::List)?).await?;
+        let answer = wait_for(self.send(request)?).await;
+        if matches!(answer, Err(ShimError::Timeout)) {
+            self.tell(undo);
+        }
+        answer
+    }
+
+    fn send(&self, request: Request) -> Result<oneshot::Receiver<Answer>, ShimError> {
         static IDS: AtomicU64 = AtomicU64::new(1);
         let id = IDS.fetch_add(1, Ordering::Relaxed);
         let frame = Frame::Request { id, request }.encode();
@@ -101,27 +128,15 @@ impl ShimClient {
             // The shim would hang up, which ends its pod.
             return Err(ShimError::Refused("argument list too long".to_owned()));
         }
+        let mut waiting = lock(&self.waiting);
+        let waiting = waiting.as_mut().ok_or(ShimError::Disconnected)?;
+        self.frames.try_send(frame).map_err(|error| match error {
+            TrySendError::Full(_) => ShimError::Backlog,
+            TrySendError::Closed(_) => ShimError::Disconnected,
+        })?;
         let (sender, receiver) = oneshot::channel();
-        lock(&self.waiting).as_mut().ok_or(ShimError::Disconnected)?.insert(id, sender);
-
-        let sent = self.writer.lock().await.write_all(&frame).await;
-        if sent.is_err() {
-            return Err(ShimError::Disconnected);
-        }
-        match wait_for(receiver).await {
-            Some(Ok((Reply::Failed { reason }, _))) => Err(match reason {
-                Failure::NoProgram(message) => ShimError::NoProgram(message),
-                Failure::Refused(message) => ShimError::Refused(message),
-            }),
-            Some(Ok(reply)) => Ok(reply),
-            Some(Err(_)) => Err(ShimError::Disconnected),
-            None => {
-                if let Some(waiting) = lock(&self.waiting).as_mut() {
-                    waiting.remove(&id);
-                }
-                Err(ShimError::Timeout)
-            }
-        }
+        waiting.insert(id, sender);
+        Ok(receiver)
     }
 }
 
@@ -131,15 +146,27 @@ impl Drop for ShimClient {
     }
 }
 
-/// `None` after [`TIMEOUT`]. A single timer would blame the shim for a stall of this process: after a busy start,
+/// Fails after [`TIMEOUT`]. A single timer would blame the shim for a stall of this process: after a busy start,
 /// swapping or SIGSTOP, the timer's task can run before the task that reads the reply from the socket.
-async fn wait_for<T>(mut reply: impl Future<Output = T> + Unpin) -> Option<T> {
+async fn wait_for(mut answer: oneshot::Receiver<Answer>) -> Result<Answer, ShimError> {
     for _ in 0..TIMEOUT.as_secs() / TIMEOUT_STEP.as_secs() {
-        if let Ok(reply) = tokio::time::timeout(TIMEOUT_STEP, &mut reply).await {
-            return Some(reply);
-        }
+        let Ok(answer) = tokio::time::timeout(TIMEOUT_STEP, &mut answer).await else { continue };
+        return match answer.map_err(|_| ShimError::Disconnected)? {
+            (Reply::Failed { reason }, _) => Err(match reason {
+                Failure::NoProgram(message) => ShimError::NoProgram(message),
+                Failure::Refused(message) => ShimError::Refused(message),
+            }),
+            answer => Ok(answer),
+        };
     }
-    None
+    Err(ShimError::Timeout)
+}
+
+/// Ends with the client or the connection, whose end [`read`] reports.
+async fn write(mut stream: OwnedWriteHalf, mut frames: mpsc::Receiver<Vec<u8>>) {
+    while let Some(frame) = frames.recv().await
+        && stream.write_all(&frame).await.is_ok()
+    {}
 }
 
 async fn read(stream: OwnedReadHalf, waiting: Arc<Pending>, listener: Listener) {
@@ -181,40 +208,81 @@ fn lock(waiting: &Pending) -> MutexGuard<'_, Option<HashMap<u64, oneshot::Sender
 mod tests {
     use std::io::{Read, Write};
 
-    use super::*;
+    use tokio::task::JoinHandle;
 
-    /// A request that has reached the shim's end of the connection, that end, and the request's id.
-    async fn request() -> (tokio::task::JoinHandle<Result<Reply, ShimError>>, StdStream, u64) {
-        let (ours, mut shim) = StdStream::pair().unwrap();
-        shim.set_nonblocking(true).unwrap();
-        let client = ShimClient::from_std(ours, Box::new(|_| ())).unwrap();
-        let call = tokio::spawn(async move { client.call(Request::List).await });
-        let (mut decoder, mut buffer) = (Decoder::default(), [0; 256]);
-        loop {
-            tokio::task::yield_now().await;
-            let read = shim.read(&mut buffer).unwrap_or(0);
-            decoder.push(&buffer[..read]);
-            if let Some(Frame::Request { id, .. }) = decoder.next().unwrap() {
-                return (call, shim, id);
+    use super::*;
+    use crate::containers::protocol::Spawn;
+
+    /// The shim's end of a connection.
+    struct Shim {
+        stream: StdStream,
+        decoder: Decoder,
+    }
+
+    impl Shim {
+        /// Makes a client, and starts a call of it.
+        fn called_with(request: Request) -> (Self, JoinHandle<Result<Reply, ShimError>>) {
+            let (ours, stream) = StdStream::pair().unwrap();
+            stream.set_nonblocking(true).unwrap();
+            let client = ShimClient::from_std(ours, Box::new(|_| ())).unwrap();
+            let call = tokio::spawn(async move { client.call(request).await });
+            (Self { stream, decoder: Decoder::default() }, call)
+        }
+
+        /// The next request with its id; `None` once the client has hung up.
+        async fn next(&mut self) -> Option<(u64, Request)> {
+            let mut buffer = [0; 256];
+            loop {
+                if let Some(Frame::Request { id, request }) = self.decoder.next().unwrap() {
+                    return Some((id, request));
+                }
+                tokio::task::yield_now().await;
+                match self.stream.read(&mut buffer) {
+                    Ok(0) => return None,
+                    Ok(read) => self.decoder.push(&buffer[..read]),
+                    Err(_) => {}
+                }
             }
         }
+
+        fn answer(&mut self, id: u64) {
+            self.stream.write_all(&Frame::Reply { id, reply: Reply::Done }.encode()).unwrap();
+        }
+    }
+
+    fn command() -> Request {
+        let container = "c".to_owned();
+        Request::Spawn(Spawn { container, command: vec![], stdin: false, tty: false, exec: 7 })
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stall_of_the_node_is_not_blamed_on_the_shim() {
-        let (call, mut shim, id) = request().await;
+        let (mut shim, call) = Shim::called_with(Request::List);
+        let (id, _) = shim.next().await.unwrap();
         tokio::time::advance(10 * TIMEOUT).await;
         // The timer's task runs first.
         tokio::task::yield_now().await;
-        let _ = shim.write_all(&Frame::Reply { id, reply: Reply::Done }.encode());
+        shim.answer(id);
         assert_eq!(call.await.unwrap().unwrap(), Reply::Done);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_shim_is_given_up() {
+    async fn a_silent_shim_is_given_up_and_gets_no_command() {
         let start = tokio::time::Instant::now();
-        let (call, _shim, _) = request().await;
+        let (mut shim, call) = Shim::called_with(command());
         assert!(matches!(call.await.unwrap(), Err(ShimError::Timeout)));
         assert_eq!(start.elapsed().as_secs(), TIMEOUT.as_secs());
+        assert_eq!(shim.next().await.unwrap().1, Request::List);
+        assert_eq!(shim.next().await, None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_whose_start_times_out_is_killed() {
+        let (mut shim, call) = Shim::called_with(command());
+        let (id, _) = shim.next().await.unwrap();
+        shim.answer(id);
+        assert_eq!(shim.next().await.unwrap().1, command());
+        assert!(matches!(call.await.unwrap(), Err(ShimError::Timeout)));
+        assert_eq!(shim.next().await.unwrap().1, Request::KillExec { exec: 7 });
     }
 }

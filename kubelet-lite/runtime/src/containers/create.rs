@@ -97,6 +97,9 @@ impl Containers {
             let Some(entry) = state.containers.get(id) else {
                 return Err(Error::ContainerNotFound { id: id.to_owned() });
             };
+            if entry.is_running() {
+                return Ok(());
+            }
             let shim = state.shim.clone().filter(|_| state.is_ready());
             let shim = shim.ok_or_else(|| failed(START)("the pod's sandbox is not ready"))?;
             (start_request(&pod, &state.record, &entry.record), shim)
@@ -118,12 +121,6 @@ impl Containers {
             }
             Ok(_) => Err(failed(START)(ShimError::UnexpectedReply)),
             Err(error) => {
-                if matches!(error, ShimError::Timeout) {
-                    // The shim may still start it, which would run beside the next attempt. It serves requests in order.
-                    let kill =
-                        Request::Signal { container: id.to_owned(), signal: nix::libc::SIGKILL };
-                    base::task::spawn(async move { _ = shim.call(kill).await });
-                }
                 let reason = error.to_string();
                 pod.update(|state| {
                     let entry = state.containers.get_mut(id);

@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::OwnedMutexGuard;
-
 use super::client::{ShimClient, ShimError};
 use super::pod::{Pod, PodState};
 use super::protocol::{EXEC_OUTPUT_LIMIT, Exec, Request};
@@ -31,8 +29,7 @@ impl Containers {
         let pod = self.find_container(id)?;
         let shim = pod.state().shim.clone();
         let shim = shim.ok_or_else(|| failed(EXEC)(format!("container {id} does not run")))?;
-        let turn = pod.command_turn.clone().lock_owned().await;
-        let mut running = Running::new(pod.clone(), shim.clone(), id, turn);
+        let mut running = Running::new(pod.clone(), shim.clone(), id);
         let exec = running.exec;
         let request = Request::Exec(Exec {
             container: id.to_owned(),
@@ -49,7 +46,6 @@ impl Containers {
             }
             Err(error) => return Err(failed(EXEC)(error)),
         }
-        running.turn = None;
         let exited = |state: &mut PodState| state.execs.get(&exec).copied().flatten();
         let exit_code = tokio::select! {
             exit_code = pod.wait_for(timeout, exited) => exit_code,
@@ -77,22 +73,15 @@ struct Running {
     stdout: PathBuf,
     stderr: PathBuf,
     exited: bool,
-    /// Until the shim has started the command, or has killed it.
-    turn: Option<OwnedMutexGuard<()>>,
 }
 
 impl Running {
-    fn new(
-        pod: Arc<Pod>,
-        shim: Arc<ShimClient>,
-        container: &str,
-        turn: OwnedMutexGuard<()>,
-    ) -> Self {
+    fn new(pod: Arc<Pod>, shim: Arc<ShimClient>, container: &str) -> Self {
         let exec = pod.expect_exec();
         let directory = pod.directory.container(container).path().to_owned();
         let stdout = directory.join(format!("exec-{exec}.out"));
         let stderr = directory.join(format!("exec-{exec}.err"));
-        Self { pod, shim, exec, stdout, stderr, exited: false, turn: Some(turn) }
+        Self { pod, shim, exec, stdout, stderr, exited: false }
     }
 }
 
@@ -103,12 +92,7 @@ impl Drop for Running {
             let _ = std::fs::remove_file(path);
         }
         if !self.exited {
-            let (shim, exec) = (self.shim.clone(), self.exec);
-            let turn = self.turn.take();
-            base::task::spawn(async move {
-                _ = shim.call(Request::KillExec { exec }).await;
-                drop(turn);
-            });
+            self.shim.tell(Request::KillExec { exec: self.exec });
         }
     }
 }

@@ -20,9 +20,6 @@ pub(crate) struct Pod {
     pub(crate) directory: SandboxDirectory,
     /// Held while the sandbox is created, stopped or removed: one of these at a time.
     pub(crate) lifecycle: tokio::sync::Mutex<()>,
-    /// Held while the shim starts a probe's or a hook's command, which can take long in a throttled container. Those that
-    /// give up meanwhile then leave no request behind, which would delay a stop.
-    pub(crate) command_turn: Arc<tokio::sync::Mutex<()>>,
     state: Mutex<PodState>,
     version: watch::Sender<u64>,
 }
@@ -50,7 +47,6 @@ impl Pod {
         Self {
             directory,
             lifecycle: tokio::sync::Mutex::new(()),
-            command_turn: Arc::default(),
             state: Mutex::new(PodState {
                 record,
                 shim: None,

@@ -73,6 +73,28 @@ pub(crate) enum Request {
     Quit,
 }
 
+impl Request {
+    /// The request that kills what this one starts in a container, if it starts anything.
+    pub(crate) fn undo(&self) -> Option<Self> {
+        match self {
+            Self::Start(start) => Some(Self::Signal {
+                container: start.container.clone(),
+                signal: nix::libc::SIGKILL,
+            }),
+            Self::Exec(Exec { exec, .. }) | Self::Spawn(Spawn { exec, .. }) => {
+                Some(Self::KillExec { exec: *exec })
+            }
+            // A pod whose pause process does not start is ended as a whole.
+            Self::StartPause(_)
+            | Self::Signal { .. }
+            | Self::List
+            | Self::KillExec { .. }
+            | Self::Attach { .. }
+            | Self::Quit => None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StartPause {
     /// Directory with `config.json`.

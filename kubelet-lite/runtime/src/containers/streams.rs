@@ -95,9 +95,7 @@ async fn open(pod: &Pod, request: Request) -> Result<Ends, String> {
         return Err("the pod was started by an earlier version of coracle: recreate it".to_owned());
     }
     let shim = pod.state().shim.clone().ok_or("the pod does not run")?;
-    // In a task: a client that leaves must not cut a frame to the shim short.
-    let opened = base::task::spawn_for_result(async move { shim.open(request).await }).await;
-    opened.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    shim.open(request).await.map_err(|error| error.to_string())
 }
 
 fn process(ends: Ends, exit: Exit) -> io::Result<Process> {

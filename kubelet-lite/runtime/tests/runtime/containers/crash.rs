@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use runtime_contract::{ContainerState, Runtime, Sandbox, SandboxState};
+use runtime_contract::{ContainerState, Runtime, Sandbox, SandboxState, Stdio};
 
 use super::support::{Node, eventually, get, processes_with, text_of};
 
@@ -223,10 +223,12 @@ async fn many_pods_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_that_were_given_up_do_not_queue_at_a_busy_shim() {
+async fn nothing_that_was_given_up_at_a_stalled_shim_runs_later() {
     let node = Node::start().await;
-    let sandbox = node.sandbox("busy").await;
-    let id = node.run(&sandbox, node.container_config("idle", &["sleep", "600"])).await;
+    let sandbox = node.sandbox("stalled").await;
+    let config = |name| node.container_config(name, &["sleep", "600"]);
+    let id = node.run(&sandbox, config("idle")).await;
+    let late = node.runtime.create_container(&sandbox.id, config("late")).await.unwrap();
     let command = ["/hello", "cat", "/proc/self/stat"].map(str::to_owned);
     let next_pid = async || {
         let output = node.runtime.exec_sync(&id, &command, Duration::from_secs(60)).await.unwrap();
@@ -239,27 +241,15 @@ async fn commands_that_were_given_up_do_not_queue_at_a_busy_shim() {
     for _ in 0..5 {
         tokio::time::timeout(Duration::from_millis(50), next_pid()).await.unwrap_err();
     }
+    node.runtime.start_container(&id).await.unwrap();
+    tokio::join!(async { assert!(node.runtime.start_container(&late).await.is_err()) }, async {
+        assert!(node.runtime.exec(&id, command.to_vec(), Stdio::default()).await.is_err())
+    },);
     kill(shim, Signal::SIGCONT).unwrap();
-    // Each command takes a pid in the container, and only the first of the five was sent.
-    let after = next_pid().await;
-    assert!(after <= before + 2, "{before} {after}");
-    node.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_container_whose_start_was_given_up_does_not_run_later() {
-    let node = Node::start().await;
-    let sandbox = node.sandbox("late").await;
-    let config = node.container_config("late", &["sleep", "600"]);
-    let id = node.runtime.create_container(&sandbox.id, config).await.unwrap();
-    let shim = shim_of(&node, &sandbox);
-    kill(shim, Signal::SIGSTOP).unwrap();
-    node.runtime.start_container(&id).await.unwrap_err();
-    kill(shim, Signal::SIGCONT).unwrap();
-    eventually("the shim has ended it", || async {
-        let path = directory(&node, &sandbox).join("containers").join(&id).join("status.json");
-        std::fs::read_to_string(path).ok()?.contains("Exited").then_some(())
-    })
-    .await;
+    // Each command takes a pid in the container.
+    assert_eq!(next_pid().await, before + 1);
+    let containers = directory(&node, &sandbox).join("containers");
+    assert!(containers.join(&id).join("status.json").exists());
+    assert!(!containers.join(&late).join("status.json").exists());
     node.finish().await;
 }
