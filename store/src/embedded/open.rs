@@ -131,7 +131,7 @@ impl Embedded {
                 let home = disk.snapshots.clone();
                 let start = start::prepare(disk, &log, &published, config.write_behind, summary)?;
                 if config.cluster.force_new {
-                    force_new(&log, &directories, start.as_ref(), identity, &config).await?;
+                    force_new(&log, start.as_ref(), identity, &config).await?;
                 } else {
                     refuse_lost_log(disk, &log, start.as_ref())?;
                 }
@@ -259,22 +259,15 @@ fn refuse_lost_log(disk: &OnDisk, log: &LogStore, start: Option<&Start>) -> Resu
 
 async fn force_new(
     log: &LogStore,
-    directories: &Directories,
     start: Option<&Start>,
     identity: Identity,
     config: &Config,
 ) -> Result<(), OpenError> {
     let applied = start.map(|start| start.applied.clone()).unwrap_or_default();
     let me = identity.member_id;
-    let forced = membership::keep_only(
-        log,
-        directories,
-        applied.last_log_id,
-        &applied.last_membership,
-        me,
-        config,
-    );
-    forced.await.map(drop).map_err(raft_failed)
+    let forced =
+        membership::keep_only(log, applied.last_log_id, &applied.last_membership, me, config);
+    forced.await.map_err(raft_failed)
 }
 
 async fn start_raft(

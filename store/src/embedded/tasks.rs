@@ -175,9 +175,8 @@ impl Embedded {
     /// Handles another member's notice that the membership at `index` does not contain this one.
     pub(crate) fn observe_removal(&self, index: u64) {
         let membership = self.published.membership.load();
-        let known = membership.log_id().as_ref().map_or(0, |log_id| log_id.index);
         let me = self.published.identity.member_id;
-        if index > known || membership.membership().get_node(&me).is_none() {
+        if index > self.membership_index() || membership.membership().get_node(&me).is_none() {
             self.links.note_removed();
         }
     }

@@ -102,7 +102,7 @@ impl Subject<'_> {
     }
 
     /// True if this member and the reporters are a majority of its voters.
-    pub fn has_quorum_with(&self, reports: &[&Report]) -> bool {
+    fn has_quorum_with(&self, reports: &[&Report]) -> bool {
         self.count(self.voters, reports) + 1 > self.voters.len() / 2
     }
 

@@ -97,7 +97,7 @@ pub(super) fn own_node(config: &Config) -> MemberNode {
         name: config.name.clone(),
         peer_urls: config.peer_urls.clone(),
         client_urls: config.client_urls.clone(),
-        joining: false,
+        ..MemberNode::default()
     }
 }
 

@@ -18,7 +18,7 @@ use super::Refusal;
 use super::rules::{self, Limits, View};
 use crate::Embedded;
 use crate::Error;
-use crate::raft::types::{MemberNode, Membership};
+use crate::raft::types::{MemberNode, Membership, forced_at};
 
 /// Pause while Raft is busy with an earlier change.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
@@ -212,15 +212,15 @@ fn decide(
     known: &ClusterState,
 ) -> Result<Option<Members>, Refusal> {
     let node = |id: &u64| view.membership.get_node(id).cloned();
+    let addition = |id: u64, peer_urls: Vec<String>, is_learner: bool| {
+        let forced_at = forced_at(view.membership);
+        let node = MemberNode { peer_urls, joining: !is_learner, forced_at, ..Default::default() };
+        Members::AddNodes([(id, node)].into())
+    };
     Ok(Some(match change {
         Change::Add(pb::AddMember { id, peer_urls, is_learner }) => {
             rules::may_add(view, *id, peer_urls, *is_learner)?;
-            let node = MemberNode {
-                peer_urls: peer_urls.clone(),
-                joining: !is_learner,
-                ..MemberNode::default()
-            };
-            Members::AddNodes([(*id, node)].into())
+            addition(*id, peer_urls.clone(), *is_learner)
         }
         Change::Remove(id) => {
             rules::may_remove(view, *id)?;
@@ -231,13 +231,8 @@ fn decide(
             // An earlier attempt has replaced it.
             let Some(former) = node(lost) else { return Ok(None) };
             rules::may_replace(view, *lost, *id)?;
-            let node = MemberNode {
-                peer_urls: former.peer_urls,
-                joining: !view.is_learner(*lost),
-                ..MemberNode::default()
-            };
-            let removal = removal(view.membership, *lost);
-            Members::Batch(vec![removal, Members::AddNodes([(*id, node)].into())])
+            let addition = addition(*id, former.peer_urls, view.is_learner(*lost));
+            Members::Batch(vec![removal(view.membership, *lost), addition])
         }
         Change::Update(pb::UpdateMember { id, peer_urls }) => {
             rules::may_update(view, *id, peer_urls)?;

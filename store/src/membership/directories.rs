@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
 
+use super::ids::unix_millis;
 use crate::data_dir::{io_error, replace_file};
 use crate::disk::Disk;
 use crate::open_error::OpenError;
@@ -19,7 +20,7 @@ pub(crate) const BLANK: u64 = 0;
 /// The data directories that stand behind the member ids of a cluster.
 ///
 /// Member and cluster ids follow from flags and snapshots, so a wiped or restored directory can have those of a
-/// former one. A directory therefore draws a random id once its member has applied a leader's entry, and members
+/// former one. A directory therefore draws an id once its member has applied a leader's entry, and members
 /// note each other's. Every call names both ends' directories, and is refused if the callee knows better.
 ///
 /// The task in [`standing`](super::standing) decides what is noted; this type only keeps it.
@@ -47,8 +48,11 @@ struct File {
 
 impl Known {
     /// A directory with a new id, which has met nobody.
+    ///
+    /// Ids sort by age: 10 ones, 42 bits of time and 12 random ones. The ones put it after the random ids of 0.3.0.
     pub fn drawn() -> Self {
-        Self { own: rand::random::<u64>().max(1), ..Self::default() }
+        let own = (u64::MAX << 54) | (unix_millis() << 12) | rand::random_range(0..1 << 12);
+        Self { own, ..Self::default() }
     }
 
     fn checksum(&self) -> u32 {
@@ -90,16 +94,6 @@ impl Directories {
         // 0.3.0 has left a blank directory with the note of a leader that it never followed.
         let known = self.known().filter(|known| known.own != BLANK).unwrap_or_default();
         known.peers.into_keys().filter(|id| members.get_node(id).is_none()).collect()
-    }
-
-    /// Notes `ids` as peers, also those whose directories are unknown.
-    pub async fn note_met(&self, ids: impl Iterator<Item = u64>) -> io::Result<()> {
-        let mut known =
-            self.known().filter(|known| known.own != BLANK).unwrap_or_else(Known::drawn);
-        for id in ids {
-            known.peers.entry(id).or_insert(BLANK);
-        }
-        self.save(known).await
     }
 
     /// Replaces what is known, once that is durable: a peer must never know more than a restart does.

@@ -11,38 +11,33 @@ use std::io;
 
 use openraft::EntryPayload;
 
-use super::Directories;
 use super::bootstrap::own_node;
+use super::ids::unix_millis;
 use crate::config::Config;
 use crate::raft::log::LogStore;
-use crate::raft::types::{Entry, LogId, MemberNode, Membership, StoredMembership, log_id, term_of};
+use crate::raft::types::{
+    Entry, LogId, MemberNode, Membership, StoredMembership, forced_at, log_id, term_of,
+};
 
-/// Makes `me` the only member. `applied` is the last applied entry with its membership. Returns
-/// false if `me` was the only member already.
+/// Makes `me` the only member. `applied` is the last applied entry with its membership.
+///
+/// One that is alone already gets the entry too: it may be a copy from before its peers joined.
 pub(crate) async fn keep_only(
     log: &LogStore,
-    directories: &Directories,
     applied: Option<LogId>,
     applied_membership: &StoredMembership,
     me: u64,
     config: &Config,
-) -> io::Result<bool> {
+) -> io::Result<()> {
     let (last, membership) = log.last_membership();
     let last = last.max(applied);
     let membership = membership.as_ref().unwrap_or(applied_membership.membership());
-    let ids: Vec<u64> = membership.nodes().map(|(id, _)| *id).collect();
-    if ids == [me] && membership.voter_ids().eq([me]) {
-        return Ok(false);
-    }
-    let Some(last) = last else { return Ok(false) };
-    tracing::warn!(
-        members = ids.len(),
-        "forcing a new cluster: this member is the only one from now on"
-    );
-    // First: a leader among them must never pass for one that has come after this directory.
-    directories.note_met(ids.into_iter().filter(|id| *id != me)).await?;
+    let Some(last) = last else { return Ok(()) };
+    tracing::warn!("forcing a new cluster: this member is the only one from now on");
     let node = membership.get_node(&me).cloned().unwrap_or_else(|| own_node(config));
-    let node = MemberNode { joining: false, ..node };
+    // Later than the last time, whatever the clock says.
+    let forced_at = Some(unix_millis()).max(forced_at(membership).map(|last| last + 1));
+    let node = MemberNode { joining: false, forced_at, ..node };
     let alone = Membership::new(vec![[me].into()], BTreeMap::from([(me, node)]))
         .map_err(io::Error::other)?;
     // In the term of the last entry: the next term starts with this member's own election.
@@ -50,6 +45,5 @@ pub(crate) async fn keep_only(
         log_id: log_id(term_of(&last), last.index + 1),
         payload: EntryPayload::Membership(alone),
     };
-    log.append_durably(entry).await?;
-    Ok(true)
+    log.append_durably(entry).await
 }

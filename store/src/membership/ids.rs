@@ -32,6 +32,11 @@ pub fn cluster_id(member_ids: &[u64]) -> u64 {
     first_eight_bytes_of_sha1(&input)
 }
 
+/// Milliseconds since 1970, by this host's clock.
+pub(super) fn unix_millis() -> u64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

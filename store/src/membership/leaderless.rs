@@ -29,23 +29,23 @@ impl Leaderless<'_> {
             return Some(Failure::Removed);
         }
         apart.extend(without_me);
-        (self.subject.is_outvoted(&apart) || self.is_replaced(reports)).then_some(Failure::Outsider)
+        if self.subject.is_outvoted(&apart) {
+            return Some(Failure::Outsider);
+        }
+        let quorum = serving_quorum(reports, identity.cluster_id);
+        quorum.filter(|report| self.has_gone_on(report)).and_then(|quorum| self.fate_in(quorum))
     }
 
-    /// True if a later quorum serves, and lists another member at this one's peer URLs. Only so can a minority that was
-    /// forced to go on alone end this member.
-    fn is_replaced(&self, reports: &[Report]) -> bool {
-        let quorum = serving_quorum(reports, self.subject.identity.cluster_id);
-        let Some(quorum) = quorum.filter(|report| self.has_gone_on(report)) else { return false };
-        let own = self.own.logged.iter().find(|member| member.id == self.own.member_id);
-        let has_successor = own.is_some_and(|own| {
-            quorum.logged().iter().any(|member| member.peer_urls == own.peer_urls)
-        });
-        // After a forced start each side may have dropped the other, and seem later. Only one without a quorum gives way.
-        let is_left = quorum.logged().iter().any(|member| self.own.former.contains(&member.id));
-        let with_me: Vec<&Report> =
-            reports.iter().filter(|report| report.lists(self.own.member_id)).collect();
-        has_successor && !(is_left && self.subject.has_quorum_with(&with_me))
+    /// What a later `quorum` that serves has made of this member, though its own voters might still meet.
+    fn fate_in(&self, quorum: &Report) -> Option<Failure> {
+        let me = self.own.member_id;
+        // A forced start has dropped it without the consent of a majority.
+        if quorum.standing.former.contains(&me) && quorum.standing.forced_at == self.own.forced_at {
+            return Some(Failure::Removed);
+        }
+        let own = self.own.logged.iter().find(|member| member.id == me)?;
+        let has_successor = quorum.logged().iter().any(|member| member.peer_urls == own.peer_urls);
+        has_successor.then_some(Failure::Outsider)
     }
 
     /// True if the reporter votes in a later membership without this member.
@@ -56,13 +56,10 @@ impl Leaderless<'_> {
         !is_joining && !report.lists(me) && self.is_later(report)
     }
 
-    /// True if the reporter is no copy from this member's past.
-    ///
-    /// Indexes show that only within one history. A member that was forced to go on alone may have missed changes, but it has
-    /// dropped members that this one still lists. No earlier state has, since no id is used twice.
+    /// True if the reporter is no copy from this member's past, and of no history that a forced start has left.
     fn is_later(&self, report: &Report) -> bool {
-        report.standing.membership_index > self.own.membership_index
-            || report.standing.former.iter().any(|id| self.lists(*id))
+        let position = |standing: &pb::Standing| (standing.forced_at, standing.membership_index);
+        position(&report.standing) > position(self.own)
     }
 
     fn lists(&self, id: u64) -> bool {
@@ -79,6 +76,7 @@ mod tests {
     const INDEX: u64 = 7;
     const EARLIER: u64 = INDEX - 1;
     const LATER: u64 = INDEX + 1;
+    const FORCED_AT: u64 = 100;
 
     /// The verdict on member 1 of three, which has also met a former member 9.
     fn judge(is_learner: bool, reports: &[Report]) -> Option<Failure> {
@@ -86,7 +84,7 @@ mod tests {
             member_id: 1,
             logged: voters(3),
             membership_index: INDEX,
-            former: vec![9],
+            forced_at: Some(FORCED_AT),
             ..Default::default()
         };
         let subject = Subject { identity: IDENTITY, voters: &own.logged[is_learner.into()..] };
@@ -113,39 +111,47 @@ mod tests {
         }
     }
 
+    /// The reports of others who have these `ids` at the three addresses, where 0 is none, and have dropped the rest.
+    fn reports_of(ids: [u64; 3], index: u64, forced_at: u64) -> Vec<Report> {
+        let mut reports = reports(if ids[2] == 0 { "h-" } else { "hh" });
+        for (at, report) in reports.iter_mut().enumerate() {
+            let standing = &mut report.standing;
+            standing.logged.iter_mut().zip(ids).for_each(|(member, id)| member.id = id);
+            standing.logged[0].is_joining = ids[0] == 4;
+            standing.logged.retain(|member| member.id != 0);
+            standing.member_id = ids[at + 1];
+            standing.leader = ids[1];
+            standing.membership_index = index;
+            standing.forced_at = Some(forced_at);
+            standing.former = (1..=3).filter(|id| !ids.contains(id)).collect();
+        }
+        reports
+    }
+
     #[test]
-    fn a_member_ends_only_if_the_others_are_later_and_leave_it_no_quorum_or_no_place() {
+    fn a_member_ends_only_if_the_others_are_later_and_have_removed_outvoted_or_replaced_it() {
         let (removed, outsider) = (Some(Failure::Removed), Some(Failure::Outsider));
-        // The ids that the others have at the three addresses, where 0 is none, and the id that they have dropped.
-        for (ids, index, former, expected) in [
-            ([1, 5, 6], LATER, 2, &None),
-            ([0, 2, 3], LATER, 1, &removed),
-            ([0, 2, 6], LATER, 1, &removed),
-            ([0, 5, 6], LATER, 1, &outsider),
-            ([4, 5, 6], EARLIER, 1, &outsider),
-            // Member 2 was forced to go on alone, and may have missed changes or all of this member's life.
-            ([0, 2, 0], LATER, 1, &None),
-            ([4, 2, 0], LATER, 8, &outsider),
-            ([4, 2, 0], EARLIER, 1, &outsider),
-            ([4, 2, 0], EARLIER, 3, &outsider),
+        for (ids, index, forced_at, expected) in [
+            ([1, 5, 6], LATER, FORCED_AT, &None),
+            ([0, 2, 3], LATER, FORCED_AT, &removed),
+            ([0, 2, 6], LATER, FORCED_AT, &removed),
+            ([0, 2, 0], LATER, FORCED_AT, &removed),
+            ([0, 5, 6], LATER, FORCED_AT, &outsider),
+            // Member 2 was forced to go on alone, and may have missed changes.
+            ([0, 2, 0], LATER, FORCED_AT + 1, &None),
+            ([4, 2, 0], LATER, FORCED_AT + 1, &outsider),
+            ([4, 2, 0], EARLIER, FORCED_AT + 1, &outsider),
+            ([4, 5, 6], EARLIER, FORCED_AT + 1, &outsider),
+            // The history that this one was forced to leave.
+            ([0, 2, 3], LATER, FORCED_AT - 1, &None),
+            ([4, 5, 6], LATER, FORCED_AT - 1, &None),
             // Old copies, from before this member and from the time of a join that has failed.
-            ([0, 2, 3], EARLIER, 9, &None),
-            ([4, 2, 0], EARLIER, 9, &None),
-            ([4, 5, 0], EARLIER, 8, &None),
-            ([0, 5, 6], EARLIER, 8, &None),
+            ([0, 2, 3], EARLIER, FORCED_AT, &None),
+            ([4, 2, 0], EARLIER, FORCED_AT, &None),
+            ([0, 5, 6], EARLIER, FORCED_AT, &None),
         ] {
-            let mut reports = reports(if ids[2] == 0 { "h-" } else { "hh" });
-            for (at, report) in reports.iter_mut().enumerate() {
-                let standing = &mut report.standing;
-                standing.logged.iter_mut().zip(ids).for_each(|(member, id)| member.id = id);
-                standing.logged[0].is_joining = ids[0] == 4;
-                standing.logged.retain(|member| member.id != 0);
-                standing.member_id = ids[at + 1];
-                standing.leader = ids[1];
-                standing.membership_index = index;
-                standing.former = vec![former];
-            }
-            assert_eq!(&judge(false, &reports), expected, "{ids:?} {index} {former}");
+            let reports = reports_of(ids, index, forced_at);
+            assert_eq!(&judge(false, &reports), expected, "{ids:?} {index} {forced_at}");
             if ids[2] != 0 {
                 assert_eq!(&judge(true, &reports), expected, "a learner, {ids:?} {index}");
             }
@@ -153,17 +159,9 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_this_one_has_dropped_ends_it_only_without_a_quorum() {
-        let mut reports = reports("h-");
-        let mut dropped = reports[0].clone();
-        dropped.urls = vec!["m9".into()];
-        let mut logged = voters(9);
-        logged.retain(|member| [1, 9].contains(&member.id));
-        logged[0] = pb::KnownMember { id: 4, is_joining: true, ..logged[0].clone() };
-        dropped.standing =
-            pb::Standing { member_id: 9, leader: 9, logged, former: vec![1], ..dropped.standing };
-        reports.push(dropped);
+    fn a_successor_counts_only_in_a_quorum_that_serves() {
+        let mut reports = reports_of([4, 2, 0], LATER, FORCED_AT + 1);
+        reports[0].standing.leader = 0;
         assert_eq!(judge(false, &reports), None);
-        assert_eq!(judge(false, &reports[1..]), Some(Failure::Outsider));
     }
 }

@@ -1,7 +1,7 @@
 //! The one rule for a directory that returns: a member that learns of a quorum with another history sets its store
 //! aside, and joins as a new member.
 //!
-//! It may learn that from reports, from refusals, from contradicting entries or, if it is alone, from a leader's call.
+//! It may learn that from reports, from refusals, from contradicting entries or, if it knows no peer, from a leader's call.
 //! Each of these only ends the member. [`Embedded::rejoin`] then asks that quorum, and alone touches the files.
 
 use std::sync::Arc;
@@ -11,7 +11,8 @@ use store_proto::peer as pb;
 use store_state::failpoint;
 
 use super::admission::serving_quorum;
-use super::report::Report;
+use super::directories::BLANK;
+use super::report::{Report, voters_among};
 use crate::data_dir::io_error;
 use crate::peer::CallerIdentity;
 use crate::set_aside::{self, Place};
@@ -25,8 +26,7 @@ impl Embedded {
             && self.logged_voters().is_some_and(|voters| voters == [me])
     }
 
-    /// Notes whom to ask, and ends an only voter whose cluster has a leader: that is a wiped founder, or a copy from before
-    /// the others joined.
+    /// Notes whom to ask, and ends a wiped founder, or a copy from before the others joined, that their leader calls.
     ///
     /// Members that it has removed, or was forced to go on without, may have a leader too, and end nothing. Neither do
     /// those from before a restore, which have another cluster id.
@@ -36,13 +36,29 @@ impl Embedded {
         }
         let theirs = leader.members.clone().unwrap_or_default();
         self.admission.callers.store(Arc::clone(&theirs));
-        // An earlier membership is this member's past, and a leader that has removed itself names none.
-        let is_later = (self.membership_index()..u64::MAX).contains(&leader.membership);
-        if !is_later || !self.is_only_voter() || failpoint!(LoneMemberGoesOn) {
+        let own = self.report().standing.unwrap_or_default();
+        let has_met = |id: &u64| {
+            let is_listed = own.logged.iter().any(|member| member.id == *id);
+            *id != own.member_id && (is_listed || own.former.contains(id))
+        };
+        // A leader that has removed itself names no membership.
+        if leader.membership == u64::MAX
+            || leader.forced_at < own.forced_at
+            || theirs.keys().chain([&leader.from]).any(has_met)
+            || failpoint!(LoneMemberGoesOn)
+        {
             return;
         }
-        let former = self.links.directories.former(&self.logged());
-        if !theirs.keys().chain([&leader.from]).any(|id| former.contains(id)) {
+        // Nobody else can lead in the future of an only voter.
+        let is_later =
+            (leader.forced_at, leader.membership) >= (own.forced_at, own.membership_index);
+        // Indexes tell nothing once the copy has got members of its own, but those are younger than the leader.
+        let is_older = leader.directory.is_some_and(|directory| {
+            directory != BLANK && own.logged.iter().any(|member| member.directory > directory)
+        });
+        // More voters would go on without this one.
+        let is_needed = voters_among(&own.logged).count() <= 2;
+        if is_later && self.is_only_voter() || is_older && is_needed {
             self.end_with(Failure::Outsider);
         }
     }

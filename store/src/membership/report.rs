@@ -13,6 +13,7 @@ use super::admission::Origin;
 use super::directories::BLANK;
 use crate::peer::wire::{self, expect_answer};
 use crate::peer::{CallerIdentity, Network};
+use crate::raft::types::forced_at;
 use crate::{Embedded, Member};
 
 /// The answer of the member that listens at `urls`.
@@ -135,6 +136,7 @@ impl Embedded {
                 membership_index: self.membership_index(),
                 leader: self.leader().unwrap_or(0),
                 former: directories.former(logged),
+                forced_at: forced_at(logged),
             }),
         }
     }

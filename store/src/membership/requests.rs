@@ -1,7 +1,7 @@
 //! Membership requests on any member: forwarded to the leader if necessary, and answered from this
 //! member's applied state.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base::task::BoxFuture;
 use store_proto::peer as pb;
@@ -37,7 +37,7 @@ impl Embedded {
     }
 
     /// The log index of the membership that this member has applied.
-    pub(super) fn membership_index(&self) -> u64 {
+    pub(crate) fn membership_index(&self) -> u64 {
         self.published.membership.load().log_id().as_ref().map_or(0, |log_id| log_id.index)
     }
 
@@ -80,8 +80,7 @@ impl Embedded {
         is_learner: bool,
     ) -> Result<(Member, Vec<Member>), Error> {
         let peer_urls = rules::peer_urls(peer_urls)?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let id = ids::member_id(&peer_urls, "", Some(now.as_secs()));
+        let id = ids::member_id(&peer_urls, "", Some(ids::unix_millis() / 1000));
         let add = pb::AddMember { id, peer_urls: peer_urls.clone(), is_learner };
         let members = self.change_members(Change::Add(add)).await?;
         let added = Member { id, peer_urls, is_learner, ..Member::default() };

@@ -223,7 +223,7 @@ mod tests {
     }
 
     fn node(id: u64, name: &str, joining: bool) -> MemberNode {
-        MemberNode { name: name.into(), peer_urls: vec![url(id)], client_urls: Vec::new(), joining }
+        MemberNode { name: name.into(), peer_urls: vec![url(id)], joining, ..MemberNode::default() }
     }
 
     /// Voters 1.. of which the first `started` are; learners and joining members have their ids.

@@ -12,6 +12,7 @@ const CLUSTER: &str = "cluster";
 const FROM: &str = "from";
 const TO: &str = "to";
 const MEMBERSHIP: &str = "membership";
+const FORCED_AT: &str = "forced-at";
 const DIRECTORY: &str = "directory";
 const TO_DIRECTORY: &str = "to-directory";
 const MEMBERS: &str = "members-bin";
@@ -32,6 +33,8 @@ pub struct CallerIdentity {
     /// Log index of the caller's effective membership, if that contains the caller; otherwise the
     /// greatest number.
     pub membership: u64,
+    /// The [`forced_at`](crate::raft::types::forced_at) of that membership.
+    pub forced_at: Option<u64>,
     /// The id of the caller's data directory, unless that is unknown.
     pub directory: Option<u64>,
     /// The directory that the caller has met behind `to`.
@@ -62,6 +65,7 @@ impl CallerIdentity {
         from: 0,
         to: 0,
         membership: 0,
+        forced_at: None,
         directory: None,
         to_directory: None,
         members: None,
@@ -73,6 +77,7 @@ impl CallerIdentity {
             (FROM, Some(self.from)),
             (TO, Some(self.to)),
             (MEMBERSHIP, Some(self.membership)),
+            (FORCED_AT, self.forced_at),
             (DIRECTORY, self.directory),
             (TO_DIRECTORY, self.to_directory),
         ];
@@ -102,6 +107,7 @@ impl CallerIdentity {
             from: field(FROM)?,
             to: field(TO)?,
             membership: field(MEMBERSHIP)?,
+            forced_at: optional(FORCED_AT)?,
             directory: optional(DIRECTORY)?,
             to_directory: optional(TO_DIRECTORY)?,
             members: members.and_then(|json| serde_json::from_slice(&json).ok()).map(Arc::new),
@@ -181,6 +187,7 @@ mod tests {
         from: 2,
         to: 3,
         membership: 10,
+        forced_at: Some(15),
         directory: Some(20),
         to_directory: Some(30),
         members: None,

@@ -18,7 +18,7 @@ use super::traffic::{Counted, TrafficByMember};
 use super::wire;
 use crate::membership::Directories;
 use crate::mvcc::Identity;
-use crate::raft::types::{MemberNode, StoredMembership};
+use crate::raft::types::{MemberNode, StoredMembership, forced_at};
 
 /// The connections, by the effective membership, committed or not: a member that is being added
 /// must be reachable before the change commits.
@@ -130,6 +130,7 @@ impl Links {
             from: self.identity.member_id,
             to: id,
             membership: own_membership_index(&known.membership, self.identity.member_id),
+            forced_at: forced_at(known.membership.membership()),
             directory: self.directories.own(),
             to_directory: self.directories.of_peer(id),
             members: Some(Arc::clone(&known.urls)),

@@ -60,6 +60,17 @@ pub struct MemberNode {
     /// member that has not started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joining: bool,
+    /// See [`forced_at`]. Every member that is added inherits it, because a membership has no field of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forced_at: Option<u64>,
+}
+
+/// When a member of this history was last forced to go on alone, in milliseconds since 1970.
+///
+/// Log indexes order memberships only within one history, and a forced start begins another. Of two histories, the one
+/// that was forced last is the one that the operator wants.
+pub fn forced_at(membership: &Membership) -> Option<u64> {
+    membership.nodes().filter_map(|(_, node)| node.forced_at).max()
 }
 
 impl fmt::Display for MemberNode {

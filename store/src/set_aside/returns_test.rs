@@ -21,11 +21,19 @@ async fn alone() -> TestCluster {
 
 /// Adds and starts a member, whose flags name all the others.
 async fn grow(cluster: &mut TestCluster) {
-    let number = cluster.add_place(cluster.members.iter().map(|member| member.named()).collect());
+    grow_beside(cluster, &Vec::from_iter(0..cluster.members.len())).await;
+}
+
+/// Adds and starts a member whose flags name `peers`. Returns its number, once they know its directory.
+async fn grow_beside(cluster: &mut TestCluster, peers: &[usize]) -> usize {
+    let named = peers.iter().map(|peer| cluster.members[*peer].named()).collect();
+    let number = cluster.add_place(named);
     let urls = [cluster.members[number].url.clone()];
-    cluster.store(0).member_add(&urls, false).await.expect("it is added");
+    cluster.store(peers[0]).member_add(&urls, false).await.expect("it is added");
     cluster.open(number).await.expect("it opens");
     cluster.members[number].ready().await;
+    idle(cluster).await;
+    number
 }
 
 /// Stops a member, and exchanges its directory for `other`, which need not exist.
@@ -139,6 +147,102 @@ async fn a_lone_founder_gives_way_to_its_cluster_whatever_its_id_and_its_log() {
     assert_eq!(kept_value(&list(&dir(&cluster, 0))[0], "early").await.as_deref(), Some("1"));
 }
 
+/// The founder runs on its copy from before members 1 and 2, which are stopped and have the key `order`.
+async fn founder_on_an_early_copy() -> TestCluster {
+    let mut cluster = alone().await;
+    let copy = copy_of(&mut cluster, 0).await;
+    grow(&mut cluster).await;
+    grow(&mut cluster).await;
+    until_acquainted(&cluster).await;
+    put(cluster.store(0), "order", "paid").await;
+    idle(&cluster).await;
+    cluster.stop_all().await;
+    exchange(&mut cluster, 0, &copy).await;
+    cluster.open(0).await.expect("it has nobody to ask");
+    // More entries than the others have, so that its later memberships have the higher indexes.
+    for _ in 0..100 {
+        put(cluster.store(0), "stray", "1").await;
+    }
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_founders_early_copy_gives_way_though_a_member_was_added_to_it() {
+    for has_started in [true, false] {
+        let mut cluster = founder_on_an_early_copy().await;
+        if has_started {
+            grow_beside(&mut cluster, &[0]).await;
+        } else {
+            let urls = ["http://elsewhere:2380".to_owned()];
+            cluster.store(0).member_add(&urls, false).await.expect("it is added");
+        }
+        for number in [1, 2] {
+            cluster.open(number).await.expect("it opens");
+        }
+        assert!(rejoin(&mut cluster, 0).await);
+        assert_eq!(get(cluster.store(0), "order").await.as_deref(), Some("paid"));
+        if has_started {
+            assert!(cluster.store(3).put(crate::testing::put("stray", "2")).await.is_err());
+        }
+        cluster.stop_all().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pair_ignores_the_younger_leader_of_its_founders_copy() {
+    let mut cluster = alone().await;
+    let copy = copy_of(&mut cluster, 0).await;
+    grow_beside(&mut cluster, &[0]).await;
+    cluster.stop(1).await;
+    exchange(&mut cluster, 0, &copy).await;
+    cluster.open(0).await.expect("it has nobody to ask");
+    grow_beside(&mut cluster, &[0]).await;
+    grow_beside(&mut cluster, &[0, 2]).await;
+    exchange(&mut cluster, 0, &copy).await;
+    for number in [0, 1] {
+        cluster.open(number).await.expect("it opens");
+    }
+    idle(&cluster).await;
+    put(cluster.store(0), "own", "1").await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_founders_early_copy_that_was_forced_keeps_its_writes() {
+    let mut cluster = founder_on_an_early_copy().await;
+    cluster.stop(0).await;
+    cluster.members[0].config.cluster.force_new = true;
+    cluster.open_all().await;
+    idle(&cluster).await;
+    put(cluster.store(0), "own", "1").await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forced_member_without_a_quorum_ignores_former_peers_that_have_added_it_again() {
+    let mut cluster = on_disk().await;
+    until_acquainted(&cluster).await;
+    let forced = cluster.id(0);
+    cluster.stop(0).await;
+    let leader = cluster.store(cluster.leader().await).clone();
+    for _ in 0..100 {
+        put(&leader, "later", "1").await;
+    }
+    leader.member_remove(forced).await.expect("it is removed");
+    cluster.members[0].config.cluster.force_new = true;
+    cluster.open(0).await.expect("it opens");
+    let peer = grow_beside(&mut cluster, &[0]).await;
+    cluster.stop(peer).await;
+    leader.member_add(&[cluster.members[0].url.clone()], false).await.expect("it is added");
+    drop(leader);
+    cluster.stop(0).await;
+    cluster.members[0].config.cluster.force_new = false;
+    cluster.open(0).await.expect("it opens");
+    idle(&cluster).await;
+    assert!(!cluster.store(0).is_displaced());
+    cluster.stop_all().await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_leader_without_a_quorum_stops_a_lone_member_and_moves_nothing() {
     let mut cluster = alone().await;
@@ -240,16 +344,11 @@ async fn a_member_that_has_missed_its_removal_and_the_replacement_of_a_peer_ends
     let mut cluster = on_disk().await;
     until_acquainted(&cluster).await;
     let removed = cluster.id(2);
-    let fourth = cluster.members.len();
     cluster.stop(2).await;
     cluster.leader().await;
     cluster.store(0).member_remove(removed).await.expect("it is removed");
     // A third voter, so that the others keep a quorum while member 1 is replaced.
-    cluster.add_place(cluster.members[..2].iter().map(|member| member.named()).collect());
-    let urls = [cluster.members[fourth].url.clone()];
-    cluster.store(0).member_add(&urls, false).await.expect("it is added");
-    cluster.open(fourth).await.expect("it opens");
-    cluster.members[fourth].ready().await;
+    let fourth = grow_beside(&mut cluster, &[0, 1]).await;
     cluster.stop(1).await;
     wipe(&cluster, 1);
     cluster.members[1].config.cluster.initial =
@@ -261,6 +360,23 @@ async fn a_member_that_has_missed_its_removal_and_the_replacement_of_a_peer_ends
     cluster.open(2).await.expect("it opens");
     assert_eq!(failure(&cluster, 2).await, Failure::Removed);
     assert!(!rejoin(&mut cluster, 2).await);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_has_missed_its_removal_and_that_of_a_peer_ends() {
+    let mut cluster = on_disk().await;
+    until_acquainted(&cluster).await;
+    let removed = [cluster.id(2), cluster.id(1)];
+    cluster.stop(2).await;
+    cluster.leader().await;
+    for id in removed {
+        cluster.store(0).member_remove(id).await.expect("it is removed");
+        idle(&cluster).await;
+    }
+    cluster.stop(1).await;
+    cluster.open(2).await.expect("it opens");
+    assert_eq!(failure(&cluster, 2).await, Failure::Removed);
     cluster.stop_all().await;
 }
 

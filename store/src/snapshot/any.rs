@@ -92,7 +92,10 @@ pub(super) fn load_any(
             voters.insert(member.id);
         }
         let (name, peer_urls, client_urls) = (member.name, member.peer_urls, member.client_urls);
-        nodes.insert(member.id, MemberNode { name, peer_urls, client_urls, joining: false });
+        nodes.insert(
+            member.id,
+            MemberNode { name, peer_urls, client_urls, ..MemberNode::default() },
+        );
     }
     // For information only. Every voter is a node here, which is all that is asked of them.
     let membership = Membership::new(vec![voters], nodes)

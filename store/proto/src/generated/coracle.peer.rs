@@ -328,9 +328,12 @@ pub struct Standing {
     /// 0 without one.
     #[prost(uint64, tag = "7")]
     pub leader: u64,
-    /// The members that it has met or was forced to drop, and no longer lists.
+    /// The members that it has met, and no longer lists.
     #[prost(uint64, repeated, tag = "8")]
     pub former: ::prost::alloc::vec::Vec<u64>,
+    /// When a member of its history was last forced to go on alone, in milliseconds since 1970.
+    #[prost(uint64, optional, tag = "9")]
+    pub forced_at: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MembersAnswer {

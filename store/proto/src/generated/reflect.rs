@@ -573,6 +573,7 @@ Field { number: 5, name: "logged", json_name: "logged", kind: Kind::Message(&COR
 Field { number: 6, name: "membership_index", json_name: "membershipIndex", kind: Kind::Uint64, repeated: false, oneof: None },
 Field { number: 7, name: "leader", json_name: "leader", kind: Kind::Uint64, repeated: false, oneof: None },
 Field { number: 8, name: "former", json_name: "former", kind: Kind::Uint64, repeated: true, oneof: None },
+Field { number: 9, name: "forced_at", json_name: "forcedAt", kind: Kind::Uint64, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_MEMBERSANSWER: Message = Message { name: "coracle.peer.MembersAnswer", fields: &[
 Field { number: 1, name: "cluster_id", json_name: "clusterId", kind: Kind::Uint64, repeated: false, oneof: None },
