@@ -4,7 +4,7 @@
 //!  LOCK           flocked while a process runs the member; holds its pid
 //!  member.json    format, cluster and member id; written before anything else, so a directory
 //!                 without it that holds other files is not ours
-//!  directories.json  the random id of this directory, and those of the peers'; only in a cluster of several
+//!  directories.json  the id of this directory, and those of the peers'; only in a cluster of several
 //!  wal/  snap/    truth: the log, and snapshots that cover what the log no longer holds; `wal` is a
 //!                 link where the log has a disk of its own
 //!  wal.synced     how far the log is synced
