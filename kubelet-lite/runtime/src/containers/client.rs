@@ -56,6 +56,8 @@ pub(crate) type Listener = Box<dyn Fn(Option<ExitEvent>) + Send + Sync>;
 pub(crate) struct ShimClient {
     /// To a task, so that a caller who leaves cuts no frame short.
     frames: mpsc::Sender<Vec<u8>>,
+    /// Held for one start at a time.
+    start_turn: tokio::sync::Mutex<()>,
     waiting: Arc<Pending>,
     reader: tokio::task::AbortHandle,
 }
@@ -87,7 +89,7 @@ impl ShimClient {
         let reader = base::task::spawn(read(reader, waiting.clone(), listener)).abort_handle();
         let (frames, queued) = mpsc::channel(BACKLOG);
         base::task::spawn(write(writer, queued));
-        Self { frames, waiting, reader }
+        Self { frames, start_turn: tokio::sync::Mutex::default(), waiting, reader }
     }
 
     /// Sends a request and waits for its reply.
@@ -111,13 +113,27 @@ impl ShimClient {
     }
 
     async fn exchange(&self, request: Request) -> Result<Answer, ShimError> {
-        let Some(undo) = request.undo() else { return wait_for(self.send(request)?).await };
-        wait_for(self.send(Request::List)?).await?;
-        let answer = wait_for(self.send(request)?).await;
+        let Some(undo) = request.undo() else { return wait_for(self.ask(request)).await };
+        let idle = async {
+            let turn = self.start_turn.lock().await;
+            self.ask(Request::List).await.map(|_| turn)
+        };
+        let _turn = wait_for(idle).await?;
+        let answer = wait_for(self.ask(request)).await;
         if matches!(answer, Err(ShimError::Timeout)) {
             self.tell(undo);
         }
         answer
+    }
+
+    async fn ask(&self, request: Request) -> Result<Answer, ShimError> {
+        match self.send(request)?.await.map_err(|_| ShimError::Disconnected)? {
+            (Reply::Failed { reason }, _) => Err(match reason {
+                Failure::NoProgram(message) => ShimError::NoProgram(message),
+                Failure::Refused(message) => ShimError::Refused(message),
+            }),
+            answer => Ok(answer),
+        }
     }
 
     fn send(&self, request: Request) -> Result<oneshot::Receiver<Answer>, ShimError> {
@@ -148,16 +164,12 @@ impl Drop for ShimClient {
 
 /// Fails after [`TIMEOUT`]. A single timer would blame the shim for a stall of this process: after a busy start,
 /// swapping or SIGSTOP, the timer's task can run before the task that reads the reply from the socket.
-async fn wait_for(mut answer: oneshot::Receiver<Answer>) -> Result<Answer, ShimError> {
+async fn wait_for<T>(outcome: impl Future<Output = Result<T, ShimError>>) -> Result<T, ShimError> {
+    let mut outcome = std::pin::pin!(outcome);
     for _ in 0..TIMEOUT.as_secs() / TIMEOUT_STEP.as_secs() {
-        let Ok(answer) = tokio::time::timeout(TIMEOUT_STEP, &mut answer).await else { continue };
-        return match answer.map_err(|_| ShimError::Disconnected)? {
-            (Reply::Failed { reason }, _) => Err(match reason {
-                Failure::NoProgram(message) => ShimError::NoProgram(message),
-                Failure::Refused(message) => ShimError::Refused(message),
-            }),
-            answer => Ok(answer),
-        };
+        if let Ok(outcome) = tokio::time::timeout(TIMEOUT_STEP, &mut outcome).await {
+            return outcome;
+        }
     }
     Err(ShimError::Timeout)
 }
