@@ -16,6 +16,8 @@ use crate::work;
 
 /// The id of a directory whose member has applied no leader's entry.
 pub(crate) const BLANK: u64 = 0;
+/// Ids from here on sort by age: these ones are followed by 42 bits of time and 12 random ones. Those of 0.3.0 are random.
+pub(super) const FIRST_DATED: u64 = u64::MAX << 54;
 
 /// The data directories that stand behind the member ids of a cluster.
 ///
@@ -48,10 +50,8 @@ struct File {
 
 impl Known {
     /// A directory with a new id, which has met nobody.
-    ///
-    /// Ids sort by age: 10 ones, 42 bits of time and 12 random ones. The ones put it after the random ids of 0.3.0.
     pub fn drawn() -> Self {
-        let own = (u64::MAX << 54) | (unix_millis() << 12) | rand::random_range(0..1 << 12);
+        let own = FIRST_DATED | (unix_millis() << 12) | rand::random_range(0..1 << 12);
         Self { own, ..Self::default() }
     }
 

@@ -3,7 +3,7 @@
 use store_proto::peer as pb;
 
 use super::admission::{Subject, serving_quorum};
-use super::directories::Known;
+use super::directories::{FIRST_DATED, Known};
 use super::report::Report;
 use crate::Failure;
 
@@ -39,8 +39,10 @@ impl Leaderless<'_> {
     /// What a later `quorum` that serves has made of this member, though its own voters might still meet.
     fn fate_in(&self, quorum: &Report) -> Option<Failure> {
         let me = self.own.member_id;
-        // A forced start has dropped it without the consent of a majority.
-        if quorum.standing.former.contains(&me) && quorum.standing.forced_at == self.own.forced_at {
+        // A forced start drops members without the consent of a majority, and a directory of 0.3.0 may have no note of one.
+        let is_unforced = quorum.standing.forced_at == self.own.forced_at
+            && quorum.directory_of(quorum.standing.member_id) >= Some(FIRST_DATED);
+        if is_unforced && quorum.standing.former.contains(&me) {
             return Some(Failure::Removed);
         }
         let own = self.own.logged.iter().find(|member| member.id == me)?;
@@ -69,6 +71,8 @@ impl Leaderless<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use crate::membership::admission::tests::{IDENTITY, reports, voters};
     use crate::membership::directories::BLANK;
@@ -78,8 +82,16 @@ mod tests {
     const LATER: u64 = INDEX + 1;
     const FORCED_AT: u64 = 100;
 
-    /// The verdict on member 1 of three, which has also met a former member 9.
+    /// The verdict on member 1 of three.
     fn judge(is_learner: bool, reports: &[Report]) -> Option<Failure> {
+        judge_with([(2, 20), (3, 30)].into(), is_learner, reports)
+    }
+
+    fn judge_with(
+        peers: BTreeMap<u64, u64>,
+        is_learner: bool,
+        reports: &[Report],
+    ) -> Option<Failure> {
         let own = pb::Standing {
             member_id: 1,
             logged: voters(3),
@@ -88,7 +100,7 @@ mod tests {
             ..Default::default()
         };
         let subject = Subject { identity: IDENTITY, voters: &own.logged[is_learner.into()..] };
-        let known = Known { own: 10, peers: [(2, 20), (3, 30), (9, 90)].into() };
+        let known = Known { own: 10, peers };
         Leaderless { subject: &subject, own: &own, known: &known }.judge(reports)
     }
 
@@ -135,7 +147,6 @@ mod tests {
             ([1, 5, 6], LATER, FORCED_AT, &None),
             ([0, 2, 3], LATER, FORCED_AT, &removed),
             ([0, 2, 6], LATER, FORCED_AT, &removed),
-            ([0, 2, 0], LATER, FORCED_AT, &removed),
             ([0, 5, 6], LATER, FORCED_AT, &outsider),
             // Member 2 was forced to go on alone, and may have missed changes.
             ([0, 2, 0], LATER, FORCED_AT + 1, &None),
@@ -155,6 +166,19 @@ mod tests {
             if ids[2] != 0 {
                 assert_eq!(&judge(true, &reports), expected, "a learner, {ids:?} {index}");
             }
+        }
+    }
+
+    #[test]
+    fn one_former_peer_tells_a_removal_unless_it_may_have_been_forced() {
+        for (directory, forced_at, expected) in [
+            (FIRST_DATED, FORCED_AT, Some(Failure::Removed)),
+            (FIRST_DATED, FORCED_AT + 1, None),
+            (20, FORCED_AT, None),
+        ] {
+            let mut reports = reports_of([0, 2, 0], LATER, forced_at);
+            reports[0].standing.logged[0].directory = directory;
+            assert_eq!(judge_with([(2, directory)].into(), false, &reports), expected);
         }
     }
 

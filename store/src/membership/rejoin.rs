@@ -37,14 +37,10 @@ impl Embedded {
         let theirs = leader.members.clone().unwrap_or_default();
         self.admission.callers.store(Arc::clone(&theirs));
         let own = self.report().standing.unwrap_or_default();
-        let has_met = |id: &u64| {
-            let is_listed = own.logged.iter().any(|member| member.id == *id);
-            *id != own.member_id && (is_listed || own.former.contains(id))
-        };
         // A leader that has removed itself names no membership.
         if leader.membership == u64::MAX
             || leader.forced_at < own.forced_at
-            || theirs.keys().chain([&leader.from]).any(has_met)
+            || theirs.keys().chain([&leader.from]).any(|id| own.former.contains(id))
             || failpoint!(LoneMemberGoesOn)
         {
             return;
@@ -52,15 +48,30 @@ impl Embedded {
         // Nobody else can lead in the future of an only voter.
         let is_later =
             (leader.forced_at, leader.membership) >= (own.forced_at, own.membership_index);
-        // Indexes tell nothing once the copy has got members of its own, but those are younger than the leader.
-        let is_older = leader.directory.is_some_and(|directory| {
-            directory != BLANK && own.logged.iter().any(|member| member.directory > directory)
-        });
         // More voters would go on without this one.
         let is_needed = voters_among(&own.logged).count() <= 2;
-        if is_later && self.is_only_voter() || is_older && is_needed {
+        if is_later && self.is_only_voter() || is_needed && self.has_older_peers(leader, &own) {
             self.end_with(Failure::Outsider);
         }
+    }
+
+    /// True if this member's id had the `leader`'s members as peers before it got its present, different ones. Indexes do
+    /// not tell that, since both histories have gone on.
+    fn has_older_peers(&self, leader: &CallerIdentity, own: &pb::Standing) -> bool {
+        let theirs = leader.members.clone().unwrap_or_default();
+        let peers = own.logged.iter().filter(|member| member.id != own.member_id);
+        let is_apart = !peers.clone().any(|peer| theirs.contains_key(&peer.id));
+        // A founder draws its directory's id when it gets its first peer.
+        let directory = self.links.directories.own();
+        let directory = directory.map(|id| if id == BLANK { u64::MAX } else { id });
+        let oldest_peer = peers.map(|peer| peer.directory).filter(|id| *id != BLANK).min();
+        own.has_history
+            && leader.to == own.member_id
+            && is_apart
+            && leader
+                .to_directory
+                .zip(leader.directory)
+                .is_some_and(|(met, leading)| (Some(met), Some(leading)) < (directory, oldest_peer))
     }
 
     /// The peer URLs of the other members, and those at other addresses that the last refused leader has named.

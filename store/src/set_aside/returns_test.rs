@@ -189,6 +189,22 @@ async fn a_founders_early_copy_gives_way_though_a_member_was_added_to_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_founders_copy_from_the_time_of_a_join_gives_way() {
+    let mut cluster = alone().await;
+    let second = cluster.add_place(vec![cluster.members[0].named()]);
+    let urls = [cluster.members[second].url.clone()];
+    let (learner, _) = cluster.store(0).member_add(&urls, true).await.expect("it is added");
+    let copy = copy_of(&mut cluster, 0).await;
+    idle(&cluster).await;
+    cluster.store(0).member_promote(learner.id).await.expect("it is in sync");
+    grow(&mut cluster).await;
+    exchange(&mut cluster, 0, &copy).await;
+    cluster.open(0).await.expect("it opens");
+    assert!(rejoin(&mut cluster, 0).await);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_pair_ignores_the_younger_leader_of_its_founders_copy() {
     let mut cluster = alone().await;
     let copy = copy_of(&mut cluster, 0).await;
