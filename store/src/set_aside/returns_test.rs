@@ -194,7 +194,11 @@ async fn a_founders_copy_from_the_time_of_a_join_gives_way() {
     let second = cluster.add_place(vec![cluster.members[0].named()]);
     let urls = [cluster.members[second].url.clone()];
     let (learner, _) = cluster.store(0).member_add(&urls, true).await.expect("it is added");
+    // The learner starts once the founder has applied its log again.
+    let place = cluster.members.remove(second);
     let copy = copy_of(&mut cluster, 0).await;
+    cluster.members.push(place);
+    cluster.open_all().await;
     idle(&cluster).await;
     cluster.store(0).member_promote(learner.id).await.expect("it is in sync");
     grow(&mut cluster).await;
