@@ -33,16 +33,21 @@ impl Leaderless<'_> {
             return Some(Failure::Outsider);
         }
         let quorum = serving_quorum(reports, identity.cluster_id);
-        quorum.filter(|report| self.has_gone_on(report)).and_then(|quorum| self.fate_in(quorum))
+        self.fate_in(quorum.filter(|report| self.has_gone_on(report))?, reports)
     }
 
     /// What a later `quorum` that serves has made of this member, though its own voters might still meet.
-    fn fate_in(&self, quorum: &Report) -> Option<Failure> {
+    fn fate_in(&self, quorum: &Report, reports: &[Report]) -> Option<Failure> {
         let me = self.own.member_id;
         // A forced start drops members without the consent of a majority, and a directory of 0.3.0 may have no note of one.
-        let is_unforced = quorum.standing.forced_at == self.own.forced_at
-            && quorum.directory_of(quorum.standing.member_id) >= Some(FIRST_DATED);
-        if is_unforced && quorum.standing.former.contains(&me) {
+        let has_removed_me = |report: &Report| {
+            report.standing.former.contains(&me)
+                && report.standing.forced_at == self.own.forced_at
+                && report.directory_of(report.standing.member_id) >= Some(FIRST_DATED)
+        };
+        // Those that have joined since have never met this member.
+        let mut members = reports.iter().filter(|report| quorum.lists(report.standing.member_id));
+        if members.any(has_removed_me) {
             return Some(Failure::Removed);
         }
         let own = self.own.logged.iter().find(|member| member.id == me)?;

@@ -395,6 +395,7 @@ async fn a_member_that_has_missed_its_removal_and_that_of_a_peer_ends() {
         idle(&cluster).await;
     }
     cluster.stop(1).await;
+    grow_beside(&mut cluster, &[0]).await;
     cluster.open(2).await.expect("it opens");
     assert_eq!(failure(&cluster, 2).await, Failure::Removed);
     cluster.stop_all().await;
