@@ -9,7 +9,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use openraft::EntryPayload;
+use openraft::storage::RaftLogStorage;
+use openraft::{EntryPayload, LogIdOptionExt};
 
 use super::bootstrap::own_node;
 use super::ids::unix_millis;
@@ -40,6 +41,10 @@ pub(crate) async fn keep_only(
     let node = MemberNode { joining: false, forced_at, ..node };
     let alone = Membership::new(vec![[me].into()], BTreeMap::from([(me, node)]))
         .map_err(io::Error::other)?;
+    if log.last().next_index() <= last.index {
+        // The state is ahead of the log, as after a restore. Raft's start closes that gap only at the log's end.
+        log.clone().purge(last).await?;
+    }
     // In the term of the last entry: the next term starts with this member's own election.
     let entry = Entry {
         log_id: log_id(term_of(&last), last.index + 1),

@@ -319,6 +319,25 @@ async fn a_member_that_is_restored_alone_ignores_the_heirs_of_the_same_snapshot(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restored_member_can_be_forced_at_its_first_start() {
+    for size in [1, 3] {
+        let mut cluster =
+            TestCluster::start(size, Transport::Memory(Memory::default()), true).await;
+        let file = dir(&cluster, 0).with_extension("db");
+        put(cluster.store(0), "config", "good").await;
+        save_as(cluster.store(0), &file, SnapshotFormat::Coracle).await;
+        cluster.stop_all().await;
+        restore_member(&cluster, 0, &file);
+        for force_new in [true, false] {
+            cluster.members[0].config.cluster.force_new = force_new;
+            cluster.open(0).await.expect("it opens");
+            assert_eq!(get(cluster.store(0), "config").await.as_deref(), Some("good"));
+            cluster.stop(0).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_former_peer_of_a_forced_member_joins_with_its_old_directory_once_it_is_added() {
     for missed in ["nothing", "updates", "its removal"] {
         let mut cluster = on_disk().await;
