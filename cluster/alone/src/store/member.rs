@@ -102,7 +102,7 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
     }
     if *store.failed().borrow() == Some(Failure::Outsider) {
         bail!(
-            "{failure}. To join them, have them list this member (`member add`), move the directory aside and start \
+            "{failure}. To join them, `member add` this one unless they list it, move the directory aside and start \
              with --initial-cluster-state existing; to keep this data instead, start them with their former directories, \
              or stop them for good and start this member with --force-new-cluster"
         );
