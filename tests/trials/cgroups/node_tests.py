@@ -12,6 +12,8 @@ from lab import Failure, run
 # Tests without root start as root, and run the cluster as this user.
 NOBODY = 65534
 WITHOUT_ROOT = "rootless|without_root"
+# This one expects the refusal of a limit, which a delegated cgroup would enforce.
+WITHOUT_CGROUP = "verbs::without_root_kind_refuses_a_limit_and_an_address_that_cannot_work"
 # Regular expressions for the names of tests, by nextest's name of their program.
 PATTERNS = {
     "container-runtime::runtime": "^containers::",
@@ -30,7 +32,7 @@ class Test:
         return "user" if re.search(WITHOUT_ROOT, self.name) else "root"
 
     def run(self, guest: Guest) -> None:
-        enter = guest.delegate(NOBODY) if self.account == "user" else ""
+        enter = guest.delegate(NOBODY) if self.account == "user" and self.name != WITHOUT_CGROUP else ""
         guest.run(f"{enter}\n{self.program} --include-ignored --exact {self.name}")
 
 
