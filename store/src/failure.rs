@@ -19,7 +19,7 @@ pub enum Failure {
          and it rejoins under a new ID: member {0:x} has already been bootstrapped"
     )]
     Forgotten(u64),
-    /// Members with another history have a quorum, or a leader that calls this only voter.
+    /// Members with another history have a quorum, or a leader whose call shows that this is an old copy.
     #[error(
         "the other members have another history than this data directory: they or it were restored, or created anew"
     )]

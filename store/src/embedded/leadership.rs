@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::Embedded;
 use crate::raft::tuning::{leader_lease, longest_election_timeout};
-use crate::raft::types::{StoredMembership, TypeConfig};
+use crate::raft::types::{StoredMembership, TypeConfig, index_of};
 use crate::tracked::spawn_tracked;
 
 /// Leader checks per election timeout, in a cluster of several members.
@@ -117,7 +117,7 @@ impl Embedded {
         self.published.note_term(now.term);
         self.published.leads.store(now.leads, Ordering::SeqCst);
         // Based on the state after the last change.
-        let shown = effective.log_id().as_ref().map_or(0, |log_id| log_id.index);
+        let shown = index_of(&effective);
         let settled = self.changing.load(Ordering::SeqCst) == 0
             && shown >= self.changed.load(Ordering::SeqCst);
         if facts.alone && now.leads && settled {

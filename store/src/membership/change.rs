@@ -18,7 +18,7 @@ use super::Refusal;
 use super::rules::{self, Limits, View};
 use crate::Embedded;
 use crate::Error;
-use crate::raft::types::{MemberNode, Membership, forced_at};
+use crate::raft::types::{MemberNode, Membership, StoredMembership, forced_at, index_of};
 
 /// Pause while Raft is busy with an earlier change.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
@@ -32,7 +32,7 @@ type Members = ChangeMembers<u64, MemberNode>;
 
 /// State of the cluster as the leader knows it.
 struct ClusterState {
-    membership: Arc<crate::raft::types::StoredMembership>,
+    membership: Arc<StoredMembership>,
     matched: BTreeMap<u64, Option<u64>>,
     last: u64,
 }
@@ -131,14 +131,18 @@ impl Embedded {
             let unsteady = connected.iter().copied().filter(is_unsteady).collect();
             let membership = known.membership.membership();
             let view = View { membership, me, connected, unsteady, limits };
-            let Some(members) = decide(&change, &view, &known)? else {
-                return Ok(known.membership.log_id().as_ref().map_or(0, |log_id| log_id.index));
+            let dated = self.date_restore(&known.membership);
+            let is_dating = dated.is_some();
+            let Some(members) = dated.map(Members::SetNodes).or(decide(&change, &view, &known)?)
+            else {
+                return Ok(index_of(&known.membership));
             };
             let removed = match &change {
                 Change::Remove(id) if *id != me => Some(self.links.to(*id, &[])),
                 _ => None,
             };
             match self.raft.change_membership(members, false).await {
+                Ok(_) if is_dating => {}
                 Ok(response) => {
                     self.changed.fetch_max(response.log_id.index, Ordering::SeqCst);
                     if let (Some(link), Change::Remove(_)) = (removed, &change) {

@@ -12,12 +12,14 @@ use std::io;
 use openraft::storage::RaftLogStorage;
 use openraft::{EntryPayload, LogIdOptionExt};
 
+use super::admission::Origin;
 use super::bootstrap::own_node;
 use super::ids::unix_millis;
+use crate::Embedded;
 use crate::config::Config;
 use crate::raft::log::LogStore;
 use crate::raft::types::{
-    Entry, LogId, MemberNode, Membership, StoredMembership, forced_at, log_id, term_of,
+    Entry, LogId, MemberNode, Membership, StoredMembership, forced_at, index_of, log_id, term_of,
 };
 
 /// Makes `me` the only member. `applied` is the last applied entry with its membership.
@@ -51,4 +53,17 @@ pub(crate) async fn keep_only(
         payload: EntryPayload::Membership(alone),
     };
     log.append_durably(entry).await
+}
+
+impl Embedded {
+    /// The members with the time as their [`forced_at`], if they are still those that a restore has written.
+    ///
+    /// Each restore of a snapshot gives the same ids, so only this tells the latest from the heirs of an earlier one. The
+    /// first leader notes it, because members that are restored apart must begin alike. An only member has a random id.
+    pub(super) fn date_restore(&self, own: &StoredMembership) -> Option<BTreeMap<u64, MemberNode>> {
+        let forced_at = Some(unix_millis());
+        let dated = own.nodes().map(|(id, node)| (*id, MemberNode { forced_at, ..node.clone() }));
+        let is_as_restored = index_of(own) == 0 && self.origin() == Origin::Restored;
+        (is_as_restored && own.nodes().count() > 1).then(|| dated.collect())
+    }
 }

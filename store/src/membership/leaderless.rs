@@ -36,7 +36,7 @@ impl Leaderless<'_> {
         self.fate_in(quorum.filter(|report| self.has_gone_on(report))?, reports)
     }
 
-    /// What a later `quorum` that serves has made of this member, though its own voters might still meet.
+    /// The fate of this member in a later `quorum` that serves, though its own voters might still meet.
     fn fate_in(&self, quorum: &Report, reports: &[Report]) -> Option<Failure> {
         let me = self.own.member_id;
         // A forced start drops members without the consent of a majority, and a directory of 0.3.0 may have no note of one.

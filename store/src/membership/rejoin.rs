@@ -28,8 +28,7 @@ impl Embedded {
 
     /// Notes whom to ask, and ends a wiped founder, or a copy from before the others joined, that their leader calls.
     ///
-    /// Members that it has removed, or was forced to go on without, may have a leader too, and end nothing. Neither do
-    /// those from before a restore, which have another cluster id.
+    /// Members that it has removed, or has left by a forced start or a restore, may have a leader too, and end nothing.
     pub(crate) fn note_refused_leader(&self, leader: &CallerIdentity) {
         if leader.cluster_id != self.published.identity.cluster_id || self.is_displaced() {
             return;
@@ -50,7 +49,12 @@ impl Embedded {
             (leader.forced_at, leader.membership) >= (own.forced_at, own.membership_index);
         // More voters would go on without this one.
         let is_needed = voters_among(&own.logged).count() <= 2;
-        if is_later && self.is_only_voter() || is_needed && self.has_older_peers(leader, &own) {
+        let is_apart = !own
+            .logged
+            .iter()
+            .any(|peer| peer.id != own.member_id && theirs.contains_key(&peer.id));
+        let is_grown_copy = is_needed && is_apart && self.has_older_peers(leader, &own);
+        if is_later && self.is_only_voter() || is_grown_copy {
             self.end_with(Failure::Outsider);
         }
     }
@@ -58,31 +62,35 @@ impl Embedded {
     /// True if this member's id had the `leader`'s members as peers before it got its present, different ones. Indexes do
     /// not tell that, since both histories have gone on.
     fn has_older_peers(&self, leader: &CallerIdentity, own: &pb::Standing) -> bool {
-        let theirs = leader.members.clone().unwrap_or_default();
         let peers = own.logged.iter().filter(|member| member.id != own.member_id);
-        let is_apart = !peers.clone().any(|peer| theirs.contains_key(&peer.id));
         // A founder draws its directory's id when it gets its first peer.
         let directory = self.links.directories.own();
         let directory = directory.map(|id| if id == BLANK { u64::MAX } else { id });
         let oldest_peer = peers.map(|peer| peer.directory).filter(|id| *id != BLANK).min();
+        // With its first membership it has got no peers, and a restore is not dated yet.
         own.has_history
+            && own.membership_index > 0
             && leader.to == own.member_id
-            && is_apart
             && leader
                 .to_directory
                 .zip(leader.directory)
                 .is_some_and(|(met, leading)| (Some(met), Some(leading)) < (directory, oldest_peer))
     }
 
-    /// The peer URLs of the other members, and those at other addresses that the last refused leader has named.
+    /// The peer URLs of the other members.
+    pub(super) fn peer_urls(&self) -> Vec<Vec<String>> {
+        let others = self.logged_members().into_iter().filter(|peer| peer.id != self.member_id());
+        others.map(|peer| peer.peer_urls).collect()
+    }
+
+    /// Those, and the ones at other addresses that the last refused leader has named.
     pub(super) fn peers_and_callers(&self) -> Vec<Vec<String>> {
-        let members = self.logged_members();
-        let mut known: Vec<&String> = members.iter().flat_map(|member| &member.peer_urls).collect();
-        known.extend(&self.config.peer_urls);
+        let mut peers = self.peer_urls();
+        let known = [peers.concat(), self.config.peer_urls.clone()].concat();
         let callers = self.admission.callers.load_full();
-        let further = callers.values().filter(|urls| !urls.iter().any(|url| known.contains(&url)));
-        let others = members.iter().filter(|member| member.id != self.member_id());
-        others.map(|member| &member.peer_urls).chain(further).cloned().collect()
+        let further = callers.values().filter(|urls| !urls.iter().any(|url| known.contains(url)));
+        peers.extend(further.cloned());
+        peers
     }
 
     /// Sets the store aside if this member has ended on another history, and the quorum of that history has a member

@@ -13,7 +13,7 @@ use super::admission::Origin;
 use super::directories::BLANK;
 use crate::peer::wire::{self, expect_answer};
 use crate::peer::{CallerIdentity, Network};
-use crate::raft::types::forced_at;
+use crate::raft::types::{forced_at, index_of};
 use crate::{Embedded, Member};
 
 /// The answer of the member that listens at `urls`.
@@ -133,7 +133,7 @@ impl Embedded {
                 is_admitted: self.is_admitted(),
                 last: last.as_ref().map(wire::put_log_id),
                 logged: list(logged),
-                membership_index: self.membership_index(),
+                membership_index: index_of(&applied),
                 leader: self.leader().unwrap_or(0),
                 former: directories.former(logged),
                 forced_at: forced_at(logged),

@@ -13,7 +13,7 @@ use super::Refusal;
 use super::{ids, rules};
 use crate::Error;
 use crate::peer::wire::expect_answer;
-use crate::raft::types::{MemberNode, Membership};
+use crate::raft::types::{MemberNode, Membership, index_of};
 use crate::{Embedded, Leadership, Member};
 
 /// Pause before the next attempt after a supposed leader refused.
@@ -38,7 +38,7 @@ impl Embedded {
 
     /// The log index of the membership that this member has applied.
     pub(crate) fn membership_index(&self) -> u64 {
-        self.published.membership.load().log_id().as_ref().map_or(0, |log_id| log_id.index)
+        index_of(&self.published.membership.load())
     }
 
     /// The last membership in this member's log, committed or not.

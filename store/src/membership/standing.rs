@@ -134,16 +134,10 @@ impl Embedded {
     /// One step. Returns true if another is due without a change of the cluster.
     async fn keep_standing(&self) -> bool {
         let own = self.report().standing.unwrap_or_default();
-        let members = &own.logged;
-        let me = self.member_id();
-        let (peers, voters): (Vec<Vec<String>>, Vec<pb::KnownMember>) = if members.is_empty() {
+        let (peers, voters) = if own.logged.is_empty() {
             (other_initial_members(&self.config), founders(&self.config, self.published.identity))
         } else {
-            let others = members.iter().filter(|member| member.id != me);
-            (
-                others.map(|other| other.peer_urls.clone()).collect(),
-                voters_among(members).cloned().collect(),
-            )
+            (self.peer_urls(), voters_among(&own.logged).cloned().collect())
         };
         if peers.is_empty() {
             self.admission.floor.get_or_init(|| (0, 0));
@@ -196,7 +190,7 @@ impl Embedded {
         }
     }
 
-    fn origin(&self) -> Origin {
+    pub(super) fn origin(&self) -> Origin {
         match self.log.purged_index() {
             None => Origin::Empty,
             Some(0) => Origin::Restored,

@@ -20,7 +20,7 @@ use super::network::Responses;
 use super::{appends, pieces, wire};
 use crate::Embedded;
 use crate::Error;
-use crate::raft::types::TypeConfig;
+use crate::raft::types::{TypeConfig, index_of};
 
 /// Answers calls while the member runs. Holds only a weak reference to it.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ impl PeerHandler {
         let local = LocalIdentity {
             cluster_id: identity.cluster_id,
             member_id: identity.member_id,
-            membership: membership.log_id().as_ref().map_or(0, |log_id| log_id.index),
+            membership: index_of(&membership),
             knows_caller: membership.membership().get_node(&caller.from).is_some(),
             directory: store.links.directories.own(),
             callers_directory: store.links.directories.of_peer(caller.from),

@@ -65,12 +65,17 @@ pub struct MemberNode {
     pub forced_at: Option<u64>,
 }
 
-/// When a member of this history was last forced to go on alone, in milliseconds since 1970.
+/// When this history was last forced on its members, by a forced start or a restore, in milliseconds since 1970.
 ///
-/// Log indexes order memberships only within one history, and a forced start begins another. Of two histories, the one
+/// Log indexes order memberships only within one history, and each of those begins another. Of two histories, the one
 /// that was forced last is the one that the operator wants.
 pub fn forced_at(membership: &Membership) -> Option<u64> {
     membership.nodes().filter_map(|(_, node)| node.forced_at).max()
+}
+
+/// The log index of a membership. The first one has 0.
+pub fn index_of(membership: &StoredMembership) -> u64 {
+    membership.log_id().as_ref().map_or(0, |log_id| log_id.index)
 }
 
 impl fmt::Display for MemberNode {

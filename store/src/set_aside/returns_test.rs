@@ -319,6 +319,41 @@ async fn a_member_that_is_restored_alone_ignores_the_heirs_of_the_same_snapshot(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restored_pair_ignores_the_heirs_of_the_same_snapshot_also_when_it_has_shrunk() {
+    let mut cluster = TestCluster::start(2, Transport::Memory(Memory::default()), true).await;
+    let file = dir(&cluster, 0).with_extension("db");
+    save_as(cluster.store(0), &file, SnapshotFormat::Coracle).await;
+    let restore_pair = async |cluster: &mut TestCluster| {
+        for number in [0, 1] {
+            cluster.stop(number).await;
+            restore_member(cluster, number, &file);
+        }
+        for number in [0, 1] {
+            cluster.open(number).await.expect("it opens");
+        }
+        idle(cluster).await;
+    };
+    restore_pair(&mut cluster).await;
+    // The heirs get the higher indexes, keep a quorum without the pair, and list only member 0 of it.
+    for _ in 0..100 {
+        put(cluster.store(0), "heirs", "1").await;
+    }
+    grow(&mut cluster).await;
+    grow(&mut cluster).await;
+    cluster.store(0).member_remove(cluster.id(1)).await.expect("it is removed");
+    idle(&cluster).await;
+
+    restore_pair(&mut cluster).await;
+    put(cluster.store(0), "own", "1").await;
+    cluster.store(0).member_remove(cluster.id(1)).await.expect("it is removed");
+    idle(&cluster).await;
+    put(cluster.store(0), "own", "2").await;
+    assert_eq!(get(cluster.store(0), "heirs").await, None);
+    put(cluster.store(2), "heirs", "2").await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restored_member_can_be_forced_at_its_first_start() {
     for size in [1, 3] {
         let mut cluster =

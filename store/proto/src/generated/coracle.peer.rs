@@ -331,7 +331,7 @@ pub struct Standing {
     /// The members that it has met, and no longer lists.
     #[prost(uint64, repeated, tag = "8")]
     pub former: ::prost::alloc::vec::Vec<u64>,
-    /// When a member of its history was last forced to go on alone, in milliseconds since 1970.
+    /// When its history was last forced, by a forced start or a restore, in milliseconds since 1970.
     #[prost(uint64, optional, tag = "9")]
     pub forced_at: ::core::option::Option<u64>,
 }
