@@ -83,12 +83,9 @@ impl Server<'_> {
         let Some(store) = self.displaced_member().filter(|_| !self.is_removed()) else {
             return Ok(false);
         };
-        // A leader of 0.3.0 names nobody whom a lone member could ask, but --server may.
-        let has_answer =
-            store.is_only_voter() && self.ask_roster(Duration::ZERO).await == Some(true);
         let notice =
             format!("this server joins the others again once they have a quorum. {KEEP_STORE}");
-        if !has_answer && member::with_notices(&notice, store.rejoin()).await? {
+        if member::with_notices(&notice, store.rejoin()).await? {
             return Ok(true);
         }
         // The others have no member at this address, as after a witness's verdict, or they were restored. They add one
