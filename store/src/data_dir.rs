@@ -43,7 +43,7 @@ const SNAPSHOTS: &str = "snap";
 const SLED: &str = "sled";
 const DIRECTORIES: &str = "directories.json";
 pub(crate) const RESERVE: [&str; 2] = ["reserve.0", "reserve.1"];
-/// What belongs to one member besides its log. The identity is first, so that nobody opens a part of the rest.
+/// The files of one member besides its log. The identity is first, so that nobody opens a part of the rest.
 pub(crate) const HISTORY_FILES: [&str; 5] = [MEMBER, DIRECTORIES, WAL_MARK, SNAPSHOTS, SLED];
 const ETCD_GUARD: &str = "member";
 /// Content of the file, for people who open it.

@@ -1,4 +1,4 @@
-//! What a second host reaches of `coracle up`. Each test has a network of its own.
+//! Tests of `coracle up` as a second host sees it. Each test has a network of its own.
 //!
 //! The ports and addresses come from the kernel's sockets and rules, so a new listener is covered without being named.
 

@@ -54,7 +54,7 @@ const AS_GO: &[(&str, Verdict)] = &[
     ("CA > expired", NEITHER),
     ("CA > CA expired >", NEITHER),
     ("CA expired >", NEITHER),
-    // Who may sign.
+    // The right to sign.
     ("basicConstraints=CA:FALSE >", NEITHER),
     ("keyUsage=keyCertSign >", NEITHER),
     ("CA > basicConstraints=CA:FALSE >", NEITHER),

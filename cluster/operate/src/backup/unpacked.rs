@@ -31,7 +31,7 @@ pub struct Unpacked {
     pub volumes: BTreeSet<String>,
 }
 
-/// What the opening of a backup has shown.
+/// The results of opening a backup.
 pub struct Findings {
     pub owner: Owner,
     pub local_volumes: usize,

@@ -71,7 +71,7 @@ impl Server<'_> {
         }
     }
 
-    /// How long a server only listens before it serves. An only voter may be a copy from before the others joined, and
+    /// The time for which a server only listens. An only voter may be a copy from before the others joined, and
     /// nothing but their leader's call tells it.
     fn time_for_a_leaders_call(&self, member: &Embedded) -> Duration {
         // The winner at a witness starts again in the middle of a failover.

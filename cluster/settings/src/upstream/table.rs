@@ -160,7 +160,7 @@ pub(super) const UNLISTED: &[Row] = &[
         pod-infra-container-image storage-driver-", Tuning),
 ];
 
-/// What a program has when it runs alone, and the parts of one process lack. A field of KubeletConfiguration that has no
+/// Settings of a program that runs alone, which the parts of one process lack. A field of KubeletConfiguration that has no
 /// flag stands under its own name.
 #[rustfmt::skip]
 pub(super) const WITHIN_CLUSTER: &[Row] = &[

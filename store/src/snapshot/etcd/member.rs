@@ -10,7 +10,7 @@ use crate::mvcc::Identity;
 use crate::raft::types::{MemberNode, Membership};
 use crate::snapshot::SnapshotError;
 
-/// What has happened in a `member` folder of etcd.
+/// The past of a `member` folder of etcd.
 #[derive(Debug)]
 pub(crate) enum EtcdHistory {
     /// No leader was elected since its log was created, so its database is all that it has.
