@@ -14,9 +14,10 @@ use openraft::{EntryPayload, LogIdOptionExt};
 
 use super::admission::Origin;
 use super::bootstrap::own_node;
-use super::ids::unix_millis;
+use super::ids::{millis_of, unix_millis};
 use crate::Embedded;
 use crate::config::Config;
+use crate::data_dir::member_in;
 use crate::raft::log::LogStore;
 use crate::raft::types::{
     Entry, LogId, MemberNode, Membership, StoredMembership, forced_at, index_of, log_id, term_of,
@@ -56,14 +57,18 @@ pub(crate) async fn keep_only(
 }
 
 impl Embedded {
-    /// The members with the time as their [`forced_at`], if they are still those that a restore has written.
+    /// The members with the time of the restore as their [`forced_at`], if they are still those that it has written.
     ///
     /// Each restore of a snapshot gives the same ids, so only this tells the latest from the heirs of an earlier one. The
     /// first leader notes it, because members that are restored apart must begin alike. An only member has a random id.
     pub(super) fn date_restore(&self, own: &StoredMembership) -> Option<BTreeMap<u64, MemberNode>> {
-        let forced_at = Some(unix_millis());
+        if index_of(own) != 0 || self.origin() != Origin::Restored || own.nodes().count() == 1 {
+            return None;
+        }
+        // Not the present time: one of the members may have been forced to go on alone since.
+        let identity = member_in(self.config.data_dir.as_ref()?).metadata().ok()?;
+        let forced_at = Some(millis_of(identity.modified().ok()?));
         let dated = own.nodes().map(|(id, node)| (*id, MemberNode { forced_at, ..node.clone() }));
-        let is_as_restored = index_of(own) == 0 && self.origin() == Origin::Restored;
-        (is_as_restored && own.nodes().count() > 1).then(|| dated.collect())
+        Some(dated.collect())
     }
 }

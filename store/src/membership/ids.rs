@@ -1,6 +1,8 @@
 //! Member and cluster ids, computed as in etcd: members with the same configuration compute the
 //! same ids independently.
 
+use std::time::SystemTime;
+
 use aws_lc_rs::digest;
 use base::order::Order;
 
@@ -34,7 +36,11 @@ pub fn cluster_id(member_ids: &[u64]) -> u64 {
 
 /// Milliseconds since 1970, by this host's clock.
 pub(super) fn unix_millis() -> u64 {
-    std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
+    millis_of(SystemTime::now())
+}
+
+pub(super) fn millis_of(time: SystemTime) -> u64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
 #[cfg(test)]

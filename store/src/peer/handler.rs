@@ -20,7 +20,7 @@ use super::network::Responses;
 use super::{appends, pieces, wire};
 use crate::Embedded;
 use crate::Error;
-use crate::raft::types::{TypeConfig, index_of};
+use crate::raft::types::{TypeConfig, forced_at, index_of};
 
 /// Answers calls while the member runs. Holds only a weak reference to it.
 #[derive(Clone)]
@@ -51,6 +51,7 @@ impl PeerHandler {
             cluster_id: identity.cluster_id,
             member_id: identity.member_id,
             membership: index_of(&membership),
+            forced_at: forced_at(membership.membership()),
             knows_caller: membership.membership().get_node(&caller.from).is_some(),
             directory: store.links.directories.own(),
             callers_directory: store.links.directories.of_peer(caller.from),

@@ -51,6 +51,8 @@ pub(crate) struct LocalIdentity {
     pub member_id: u64,
     /// Log index of the effective membership here.
     pub membership: u64,
+    /// The [`forced_at`](crate::raft::types::forced_at) of that membership.
+    pub forced_at: Option<u64>,
     pub knows_caller: bool,
     /// The id of this member's data directory, unless that is unknown.
     pub directory: Option<u64>,
@@ -137,7 +139,9 @@ impl CallerIdentity {
             |one: Option<u64>, other| one.zip(other).is_some_and(|(one, other)| one != other);
         let is_removed = !local.knows_caller && self.membership < local.membership;
         let is_mismatch = differ(self.to_directory, local.directory)
-            || !is_removed && differ(self.directory, local.callers_directory);
+            || !is_removed && differ(self.directory, local.callers_directory)
+            // A history that the caller has left by force or by a restore cannot remove it.
+            || is_removed && self.forced_at > local.forced_at;
         let bugs = [failpoint!(OldDirectoryAccepted), failpoint!(BlankMemberVotes)];
         if is_mismatch && !bugs.contains(&true) {
             return Err(Status::failed_precondition(format!(
@@ -196,6 +200,7 @@ mod tests {
         cluster_id: 1,
         member_id: 3,
         membership: 12,
+        forced_at: Some(15),
         knows_caller: true,
         directory: Some(30),
         callers_directory: Some(20),
@@ -257,6 +262,11 @@ mod tests {
             ),
             // Removed at 12, which the caller has not seen.
             (CALLER, LocalIdentity { knows_caller: false, ..LOCAL }, Some(REMOVED)),
+            (
+                CALLER,
+                LocalIdentity { knows_caller: false, forced_at: Some(14), ..LOCAL },
+                Some("data directory mismatch"),
+            ),
             // Added at 13, which is not applied here yet.
             (
                 CallerIdentity { membership: 13, ..CALLER },

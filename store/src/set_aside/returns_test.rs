@@ -373,6 +373,26 @@ async fn a_restored_member_can_be_forced_at_its_first_start() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restored_member_that_was_forced_ignores_the_others_when_they_start_after_all() {
+    let mut cluster = on_disk().await;
+    let file = dir(&cluster, 0).with_extension("db");
+    save_as(cluster.store(0), &file, SnapshotFormat::Coracle).await;
+    cluster.stop_all().await;
+    for number in [2, 1, 0] {
+        restore_member(&cluster, number, &file);
+    }
+    cluster.members[0].config.cluster.force_new = true;
+    cluster.open(0).await.expect("it opens");
+    put(cluster.store(0), "own", "1").await;
+    for number in [1, 2] {
+        cluster.open(number).await.expect("it opens");
+    }
+    idle(&cluster).await;
+    put(cluster.store(0), "own", "2").await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_former_peer_of_a_forced_member_joins_with_its_old_directory_once_it_is_added() {
     for missed in ["nothing", "updates", "its removal"] {
         let mut cluster = on_disk().await;
