@@ -249,3 +249,28 @@ fn the_patterns_path_has_the_claims_files_after_a_partial_restore_and_its_undo()
     shell.ok("coracle undo pvc/db --yes");
     shows("saved", at_path);
 }
+
+#[test]
+fn a_restore_recreates_the_path_without_the_disks_directory_or_the_class() {
+    let shell = Shell::new().with_data_dir("data");
+    let mut cluster = Up::containers().start_in(&shell.home().join("data"));
+    let pattern = "{{ .PVC.Namespace }}/{{ .PVC.Name }}";
+    let parameters = json!({"nodePath": shell.home().join("disk"), "pathPattern": pattern});
+    create_class(&cluster, "disk", &parameters);
+    create_pod(&cluster, "db", "disk");
+    running(&cluster, "db");
+    shell.ok("echo saved >disk/default/db/rows; coracle backup file --volumes");
+
+    kubectl(&cluster, "delete storageclass disk").ok();
+    shell.ok(
+        "echo ruined >disk/default/db/rows; coracle restore file --object pod/db --yes --force",
+    );
+    assert_eq!(shell.ok("cat disk/default/db/rows"), "saved");
+
+    // As on a new host.
+    cluster.stop().ok();
+    shell.ok("coracle rm --data-dir data; rm -r disk; coracle restore file");
+    assert_eq!(shell.ok("cat disk/default/db/rows"), "saved");
+    cluster.restart();
+    shows("saved", || kubectl(&cluster, "exec db -- cat /d/rows").stdout);
+}

@@ -5,11 +5,13 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use base::file::optional;
+use base::file::{optional, parent};
 use client::local_volume::create_directory;
 use local_volumes::access::{has_public_link, protect_entry, require_trusted_deeds};
 use local_volumes::users::is_same;
-use local_volumes::{AMONG_VOLUMES, Deed, Location, Missing, Provenance, UNPLACED, Volume, locate};
+use local_volumes::{
+    AMONG_VOLUMES, Deed, Location, Missing, Origin, Provenance, UNPLACED, Volume, locate, mounts,
+};
 
 use super::bin::Bin;
 use super::node_mounts::NodeMounts;
@@ -71,7 +73,7 @@ impl Disks {
                 if volume.needs_new_directory() && !self.is_denied(volumes, &deed) {
                     require_unused(&deed)?;
                 }
-                let data = self.reserve(volumes, volume)?;
+                let data = self.prepare(volumes, volume)?;
                 if !data.is_dir() {
                     create_directory(&data)?;
                 }
@@ -95,9 +97,23 @@ impl Disks {
         }
     }
 
+    /// Prepares a missing volume for the files of a backup, and returns their path. Refuses a disk that is not mounted,
+    /// also if this node has never had a volume there.
+    pub fn reserve(&self, volumes: &Path, volume: &Volume) -> io::Result<PathBuf> {
+        // Isolated nodes have no origin, and not the mounts of their machine.
+        if let Some(deed) = volume.deed()
+            && !self.is_denied(volumes, &deed)
+            && !is_same(&deed.disk, volumes)
+            && Origin::read(parent(volumes))?.is_some()
+        {
+            mounts::require_present(&deed.disk)?;
+        }
+        self.prepare(volumes, volume)
+    }
+
     /// Prepares all for a missing volume but its directory, whose path it returns. A copy of a cluster gets an ordinary
     /// entry instead of its original's disk.
-    pub fn reserve(&self, volumes: &Path, volume: &Volume) -> io::Result<PathBuf> {
+    fn prepare(&self, volumes: &Path, volume: &Volume) -> io::Result<PathBuf> {
         let deed = &volume.deed().ok_or_else(|| io::Error::other("the volume names no disk"))?;
         let entry = volumes.join(&deed.entry);
         let is_entry = is_same(&deed.disk, volumes)
@@ -194,7 +210,7 @@ mod tests {
     use std::os::unix::fs::{PermissionsExt, chown};
 
     use local_volumes::access::exposed;
-    use local_volumes::{DEEDS, NEEDS_NEW_DIRECTORY, Origin, PATH_ON_DISK, SHARED_BY};
+    use local_volumes::{DEEDS, NEEDS_NEW_DIRECTORY, PATH_ON_DISK, SHARED_BY};
     use objects::local_volume::{OF_K3S, PROVISIONED_BY, PROVISIONER};
     use serde_json::json;
 

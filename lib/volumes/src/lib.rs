@@ -18,6 +18,7 @@ pub mod access;
 mod deed;
 pub mod exchange;
 mod location;
+pub mod mounts;
 mod origin;
 pub mod pattern;
 pub mod users;

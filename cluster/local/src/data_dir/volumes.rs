@@ -10,7 +10,8 @@ use base::order::CollectOrdered;
 
 pub use local_volumes::{
     DEEDS, Deed, DeedLink, Location, Missing, OFFERED_AT, Origin, PATH_ON_DISK, PATTERN_PATH,
-    PRIVATE, SHARED_BY, UNPLACED, Volume, access, borrowed, exchange, locate, pattern, users,
+    PRIVATE, SHARED_BY, UNPLACED, Volume, access, borrowed, exchange, locate, mounts, pattern,
+    users,
 };
 use objects::local_volume::PREFIX;
 

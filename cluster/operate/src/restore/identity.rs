@@ -1,7 +1,7 @@
 //! New UIDs, volumes and nodes for the objects of a backup. Pure.
 
 use std::collections::HashMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use apiserver::history::derived_uid;
 use client::light::{Claim, StorageClass};
@@ -18,6 +18,7 @@ use super::selection::POD_SPECS;
 /// Annotation of a claim with a new volume: the backup's volume and revision. A repeated restore finds its work by it.
 pub const RESTORED_FROM: &str = "coracle.io/restored-from";
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+const NODE_PATH: &str = "nodePath";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Replaces each string that is a key of `replacements`, at any depth.
@@ -47,13 +48,32 @@ pub struct NewVolume<'a> {
     pub node: &'a str,
     /// The node's directory of volumes.
     pub parent: &'a str,
+    /// The real path of that directory.
+    pub real_parent: &'a str,
     /// The value of [`RESTORED_FROM`].
     pub origin: &'a str,
     /// The volume's StorageClass as the cluster has it now, or null.
     pub class: &'a Value,
 }
 
+/// The path of a saved volume below its disk, if that suits another volume of the same claim.
+fn saved_path(volume: &Value, claim: &Value) -> Option<String> {
+    let home = Volume::from_object(volume).home()?;
+    let path = home.path.to_str()?;
+    let is_copy = text(volume, "spec.claimRef.namespace") != text(claim, "metadata.namespace");
+    (!is_copy && !path.contains(text(volume, "metadata.name"))).then(|| path.to_owned())
+}
+
 impl NewVolume<'_> {
+    /// The disk that the class alone gives to the node. The backup's may be that of another node or cluster.
+    fn class_disk(&self) -> Option<PathBuf> {
+        let class = StorageClass::deserialize(self.class).ok()?;
+        match class.parameters.get(NODE_PATH).filter(|path| !path.is_empty()) {
+            Some(path) => Some(PathBuf::from(path)).filter(|path| path.is_absolute()),
+            None => (class.provisioner == PROVISIONER).then(|| self.real_parent.into()),
+        }
+    }
+
     /// The path that the provisioner would give to the claim, if its class has a `pathPattern`.
     fn pattern_path(&self, name: &str, claim: &Value) -> Option<String> {
         let class = StorageClass::deserialize(self.class).ok()?;
@@ -67,7 +87,10 @@ impl NewVolume<'_> {
         let name = format!("{PREFIX}{}", self.claim_uid);
         // Without the suffix, a provisioner that has yet to see the volume could collect an empty directory.
         let entry = format!("{name}_restored");
-        let disk = Volume::from_object(volume).deed().map(|deed| deed.disk);
+        let deed = Volume::from_object(volume).deed();
+        let disk = deed.map(|deed| self.class_disk().unwrap_or(deed.disk));
+        // The restore of a namespace brings no class.
+        let former_path = saved_path(volume, claim).filter(|_| self.class.is_null());
         let path = disk.as_deref().unwrap_or(Path::new(self.parent)).join(&entry);
         let is_shared = disk.is_some() && volume["metadata"]["annotations"][SHARED_BY].is_string();
         retain_fields(volume, "metadata.annotations", &|key| {
@@ -82,7 +105,7 @@ impl NewVolume<'_> {
         claim["spec"]["volumeName"] = name.as_str().into();
         // The other nodes of a shared volume mount the path that the object names, so its files cannot move.
         if let Some(below) =
-            self.pattern_path(&name, claim).filter(|_| disk.is_some() && !is_shared)
+            self.pattern_path(&name, claim).or(former_path).filter(|_| disk.is_some() && !is_shared)
         {
             volume["metadata"]["annotations"][PATTERN_PATH] = below.into();
         }
@@ -137,6 +160,7 @@ mod tests {
             claim_uid: "1",
             node: "a",
             parent: "/volumes",
+            real_parent: "/volumes",
             origin: "backup",
             class: &class,
         };
@@ -150,11 +174,47 @@ mod tests {
     }
 
     #[test]
+    fn a_new_volume_gets_the_place_of_its_class_or_else_the_saved_one() {
+        let class = |node_path: &str| {
+            let parameters = json!({NODE_PATH: node_path, "pathPattern": "{{ .PVC.Name }}"});
+            json!({"metadata": {}, "provisioner": PROVISIONER, "parameters": parameters})
+        };
+        for (class, saved, namespace, expected) in [
+            (class("/ssd"), "shop/db", "shop", "/ssd/db"),
+            (class(""), "shop/db", "shop", "/real/db"),
+            (Value::Null, "shop/db", "shop", "/disk/shop/db"),
+            (Value::Null, "shop/db", "copy", "/disk/pvc-1_restored"),
+            (Value::Null, "pvc-0_shop_db", "shop", "/disk/pvc-1_restored"),
+        ] {
+            let new = NewVolume {
+                claim_uid: "1",
+                node: "a",
+                parent: "/volumes",
+                real_parent: "/real",
+                origin: "backup",
+                class: &class,
+            };
+            let annotations = json!({PROVISIONED_BY: PROVISIONER, PATH_ON_DISK: saved});
+            let mut volume = json!({
+                "metadata": {"name": "pvc-0", "annotations": annotations},
+                "spec": {"hostPath": {"path": format!("/disk/{saved}")}, "claimRef": {"namespace": "shop"}},
+            });
+            new.assign(
+                &mut json!({"metadata": {"namespace": namespace, "name": "db"}}),
+                &mut volume,
+            );
+            let home = objects::local_volume::home_of(&volume);
+            assert_eq!(home, Some(PathBuf::from(expected)), "{class} {saved} {namespace}");
+        }
+    }
+
+    #[test]
     fn a_new_volume_keeps_the_kind_of_its_source() {
         let new = NewVolume {
             claim_uid: "1",
             node: "a",
             parent: "/volumes",
+            real_parent: "/volumes",
             origin: "backup",
             class: &Value::Null,
         };

@@ -1,14 +1,16 @@
 //! The volumes of a whole restore that go back to the disks which their classes name.
 //!
-//! Each is unpacked on its own disk, beside a new deed, and both take part in the exchange. A disk that another data
-//! directory uses is not touched: such a volume becomes an ordinary entry of the restored directory.
+//! Each is unpacked on its own disk, beside a new deed, and both take part in the exchange. A disk's missing directory is
+//! created, as the provisioner would do. A disk that another data directory uses is not touched: such a volume becomes
+//! an ordinary entry of the restored directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use kubelet_lite::runtime::host::tree;
-use local::data_dir::volumes::{DEEDS, Deed, access};
+use kubelet_lite::volume::directory::is_mounted;
+use local::data_dir::volumes::{DEEDS, Deed, access, mounts};
 use local::data_dir::{self, Entry, VOLUMES};
 use local::files;
 
@@ -24,6 +26,8 @@ pub struct NamedDisks {
     saved: Vec<Deed>,
     /// For each volume that stays on its disk, the root into which it is unpacked, if it is.
     pub roots: BTreeMap<String, Option<PathBuf>>,
+    /// The disks whose directories [`Self::begin`] creates.
+    new_disks: BTreeSet<PathBuf>,
     notes: Vec<String>,
 }
 
@@ -48,6 +52,29 @@ fn occupants(deed: &Deed) -> anyhow::Result<Vec<Deed>> {
     Ok(all)
 }
 
+/// True if nothing is at `path`, or an empty directory that can go aside.
+fn is_vacant(path: &Path) -> bool {
+    !path.exists() || files::names(path).is_ok_and(|names| names.is_empty()) && !is_mounted(path)
+}
+
+/// The reason for which the missing directory of a disk is not created.
+fn obstacle_to_creation(disk: &Path, data_dir: &Path) -> Option<String> {
+    if data_dir.canonicalize().is_ok_and(|real| disk.starts_with(real)) {
+        return Some("that place lies in the data directory".to_owned());
+    }
+    if mounts::needs_mount(disk) {
+        return Some(format!(
+            "no disk is mounted for {}; to use that place, mount or create it, and repeat the restore with --force",
+            disk.display()
+        ));
+    }
+    let is_writable = |directory: &Path| {
+        directory.is_dir() && rustix::fs::access(directory, rustix::fs::Access::WRITE_OK).is_ok()
+    };
+    let can_create = disk.is_absolute() && mounts::nearest_existing(disk).is_some_and(is_writable);
+    (!can_create).then(|| format!("this user cannot create {}", disk.display()))
+}
+
 /// The reason for which the cluster in `data_dir` cannot have the place of `deed`.
 fn obstacle(deed: &Deed, manifest: &Manifest, data_dir: &Path) -> anyhow::Result<Option<String>> {
     let source = &manifest.data_dir;
@@ -59,8 +86,9 @@ fn obstacle(deed: &Deed, manifest: &Manifest, data_dir: &Path) -> anyhow::Result
         return Ok(Some("that place lies in the data directory".to_owned()));
     }
     deed.require_mounted(&volumes)?;
+    mounts::require_listed(&deed.disk)?;
     if !deed.disk.is_dir() {
-        return Ok(Some("this host has no such directory".to_owned()));
+        return Ok(obstacle_to_creation(&deed.disk, data_dir));
     }
     if deed.path == deed.public_path() && access::has_public_link(&deed.in_private()) {
         // The link goes aside as the files would.
@@ -74,7 +102,7 @@ fn obstacle(deed: &Deed, manifest: &Manifest, data_dir: &Path) -> anyhow::Result
             return Ok(Some(format!("{} uses that place", rival.display())));
         }
     }
-    let is_foreign = deed.data().exists() && others.is_empty();
+    let is_foreign = !is_vacant(&deed.data()) && others.is_empty();
     Ok(is_foreign.then(|| "that place has other files".to_owned()))
 }
 
@@ -90,7 +118,11 @@ impl NamedDisks {
                     data.display(),
                     Entry::Volumes.at(data_dir).join(&deed.entry).display()
                 ));
-            } else if !data_dir::exists(data_dir) && is_in_use(deed)? && data.is_dir() {
+            } else if !data_dir::exists(data_dir)
+                && is_in_use(deed)?
+                && data.is_dir()
+                && !is_vacant(&data)
+            {
                 plan.notes.push(format!(
                     "{} keeps its files, which may be newer than the backup's; to get those, repeat the restore \
                      with --force",
@@ -98,6 +130,13 @@ impl NamedDisks {
                 ));
                 plan.roots.insert(deed.entry.clone(), None);
             } else {
+                if !deed.disk.is_dir() && plan.new_disks.insert(deed.disk.clone()) {
+                    plan.notes.push(format!(
+                        "{} is created for its volumes; if a disk belongs there, mount it, and repeat the restore \
+                         with --force",
+                        deed.disk.display()
+                    ));
+                }
                 // Volumes that share a directory need its files once.
                 let is_first = plan.filled.iter().all(|other| other.data() != data);
                 plan.roots.insert(deed.entry.clone(), is_first.then(|| root(deed)));
@@ -151,6 +190,10 @@ impl NamedDisks {
         let mut moves = Vec::new();
         let mut superseded = BTreeSet::new();
         for deed in &self.filled {
+            // A rehearsal creates no directory.
+            if self.new_disks.contains(&deed.disk) && !deed.disk.exists() {
+                continue;
+            }
             let new = staged(deed);
             let mut names = vec![format!("{DEEDS}/{}", deed.entry)];
             names.extend(new.data().exists().then(|| deed.path.display().to_string()));
@@ -195,6 +238,39 @@ mod tests {
 
     use super::*;
     use crate::restore::exchange::{self, Cause};
+
+    #[test]
+    fn a_volume_returns_to_its_path_unless_that_has_other_files() -> anyhow::Result<()> {
+        // A directory that the host has, and what the path has afterwards.
+        for (existing, expected) in [
+            ("other", "saved"),
+            ("srv/disk", "saved"),
+            ("srv/disk/shop/db", "saved"),
+            ("srv/disk/shop/db/photos", "photos"),
+        ] {
+            let directory = tempfile::tempdir()?;
+            let data_dir = directory.path().join("data");
+            fs::create_dir_all(&data_dir)?;
+            fs::create_dir_all(directory.path().join(existing))?;
+            let disk = directory.path().join("srv/disk");
+            let saved = Deed { disk, entry: "pvc-a".into(), path: "shop/db".into() };
+            let named_disks = vec![saved.clone()];
+            let manifest =
+                Manifest { data_dir: data_dir.clone(), named_disks, ..Manifest::default() };
+
+            let plan = NamedDisks::plan(&manifest, &data_dir)?;
+            // As in the rehearsal of a restore without root.
+            plan.moves(&data_dir)?;
+            plan.begin()?;
+            for root in plan.roots.values().flatten() {
+                fs::create_dir_all(root.join(DATA).join(VOLUMES).join("pvc-a/saved"))?;
+            }
+            plan.arrange(&Entry::Volumes.at(&data_dir))?;
+            exchange::perform(&data_dir, plan.moves(&data_dir)?, Cause::Restore, "")?;
+            assert_eq!(files::names(&saved.data())?, [expected], "{existing}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn a_later_volume_at_the_path_goes_aside_with_its_deed() -> anyhow::Result<()> {

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use anyhow::{Context, bail, ensure};
 use apiserver::history::derived_uid;
-use client::local_volume::HOLDS_VOLUMES;
+use client::local_volume::{HOLDS_VOLUMES, TARGET};
 use kubelet_lite::volume::transfer::Content;
 use local::data_dir::volumes::PATH_ON_DISK;
 use local::kubernetes::Api;
@@ -88,9 +88,10 @@ impl VolumePlanner<'_> {
             let uid = text(&volume, "spec.claimRef.uid");
             let at = objects.iter().position(|it| is(it, CLAIM) && it["metadata"]["uid"] == uid);
             if let Some(at) = at.filter(|_| self.keep_files)
-                && present::live_claim(self.api, &objects[at])?.is_some()
+                && let Some(live) = present::live_claim(self.api, &objects[at])?
             {
-                objects.remove(at);
+                // The plan then keeps it, and waits for its workloads.
+                objects[at] = live;
                 continue;
             }
             // A copy has already dropped the claims of ephemeral volumes.
@@ -212,11 +213,13 @@ impl VolumePlanner<'_> {
         let origin = format!("{}@{}", text(volume, "metadata.name"), self.revision);
         let class =
             present::class(self.api, text(volume, "spec.storageClassName"))?.unwrap_or_default();
+        let parent = entry(node, ANNOTATIONS, HOLDS_VOLUMES)
+            .context("the node is gone or holds no local volumes")?;
         let place = NewVolume {
             claim_uid: text(current, "metadata.uid"),
             node: text(node, "metadata.name"),
-            parent: entry(node, ANNOTATIONS, HOLDS_VOLUMES)
-                .context("the node is gone or holds no local volumes")?,
+            parent,
+            real_parent: entry(node, ANNOTATIONS, TARGET).unwrap_or(parent),
             origin: &origin,
             class: &class,
         };
