@@ -74,6 +74,7 @@ mod quorum;
 mod reach;
 mod readme;
 mod released;
+mod restore_outcome;
 mod rootless;
 mod rootless_volumes;
 mod runtimes;

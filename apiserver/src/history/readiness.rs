@@ -28,6 +28,8 @@ pub struct Unready {
     pub uid: String,
     /// True if no controller or scheduler has looked at it.
     pub is_unattended: bool,
+    /// The names of the pods that it waits for.
+    pub pods: Vec<String>,
 }
 
 impl Workload<'_> {
@@ -58,7 +60,7 @@ impl Workload<'_> {
         let uid = text(self.state, "metadata.uid").to_owned();
         if status("observedGeneration") < number(self.state, "metadata.generation") {
             let reason = "no controller has acted on it".to_owned();
-            return Some(Unready { reason, uid, is_unattended: true });
+            return Some(Unready { reason, uid, is_unattended: true, pods: Vec::new() });
         }
         let [mut ready, updated, total] = match self.resource {
             "daemonsets" => ["numberReady", "updatedNumberScheduled", "currentNumberScheduled"],
@@ -77,10 +79,13 @@ impl Workload<'_> {
         } else {
             return None;
         };
+        let awaited = pods.into_iter().flatten().filter(|pod| self.waits_for(pod));
+        let awaited = awaited.map(|pod| text(pod, "metadata.name").to_owned()).collect();
         let faulty = active().find_map(|pod| Some((text(pod, "metadata.name"), unready_pod(pod)?)));
         if let Some((name, pod)) = faulty {
             return Some(Unready {
                 reason: format!("{reason}; pod {name}: {}", pod.reason),
+                pods: awaited,
                 ..pod
             });
         }
@@ -88,7 +93,16 @@ impl Workload<'_> {
             "" => reason,
             failure => format!("{reason}; {failure}"),
         };
-        Some(Unready { reason, uid, is_unattended: false })
+        Some(Unready { reason, uid, is_unattended: false, pods: awaited })
+    }
+
+    /// True for a pod that is not ready, or that has to end before its successor is created.
+    fn waits_for(self, pod: &Value) -> bool {
+        if is_deleting(pod) {
+            return self.resource == "statefulsets"
+                || text(self.state, "spec.strategy.type") == "Recreate";
+        }
+        is_active(pod) && !is_ready(pod)
     }
 
     /// True if its controller replaces all pods of an earlier template.
@@ -132,6 +146,7 @@ fn unready_pod(pod: &Value) -> Option<Unready> {
         uid: text(pod, "metadata.uid").to_owned(),
         is_unattended: text(pod, "spec.nodeName").is_empty()
             && items(pod, "status.conditions").is_empty(),
+        pods: vec![text(pod, "metadata.name").to_owned()],
     })
 }
 
@@ -160,6 +175,25 @@ mod tests {
             let workload = Workload { resource: "deployments", state: &state };
             let unready = workload.unready(Some(std::slice::from_ref(pod)));
             assert_eq!(unready.unwrap_or_default().reason, expected);
+        }
+    }
+
+    #[test]
+    fn a_workload_waits_for_an_ending_pod_only_if_that_delays_the_next() {
+        let pods = [
+            json!({"metadata": {"name": "ending", "deletionTimestamp": "2026-01-01T00:00:00Z"}}),
+            json!({"metadata": {"name": "starting"}}),
+            json!({"metadata": {"name": "evicted"}, "status": {"phase": "Failed"}}),
+        ];
+        for (resource, strategy, expected) in [
+            ("statefulsets", "", "ending starting"),
+            ("deployments", "Recreate", "ending starting"),
+            ("deployments", "RollingUpdate", "starting"),
+        ] {
+            let state = json!({"spec": {"replicas": 2, "strategy": {"type": strategy}}});
+            let workload = Workload { resource, state: &state };
+            let unready = workload.unready(Some(pods.as_slice())).expect("no pod is ready");
+            assert_eq!(unready.pods.join(" "), expected, "{resource} {strategy}");
         }
     }
 }

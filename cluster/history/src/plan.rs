@@ -12,7 +12,7 @@ use crate::connection::{Connection, Error, path};
 use crate::outcome::Concerned;
 use crate::plan_text::{lines, way_past_successors};
 use crate::text::{Colours, count};
-use crate::wait::{self, Readiness};
+use crate::wait::{self, FindHindrances, Readiness};
 
 const PAUSE: Duration = Duration::from_millis(200);
 /// Time beyond `--timeout` for the last answers.
@@ -39,6 +39,16 @@ pub(crate) struct Course<'a> {
     pub colours: Colours,
     /// Objects that have to work afterwards, even if the plan does not reach them.
     pub failing: &'a [Object],
+    /// `None` for an undo.
+    pub find_hindrances: Option<FindHindrances<'a>>,
+}
+
+/// The client's part in judging the outcome of a restore.
+#[derive(Clone, Copy)]
+pub struct Expectation<'a> {
+    /// Workloads that have to become ready although the restore does not write them.
+    pub workloads: &'a [Object],
+    pub find_hindrances: FindHindrances<'a>,
 }
 
 /// Sends the request with these options, for the change that the plan has shown, if any.
@@ -83,10 +93,10 @@ pub fn restore(
     (objects, volumes_with_data): (Vec<Value>, Vec<String>),
     consent: Consent,
     data: Data<'_>,
+    expectation: Expectation<'_>,
 ) -> anyhow::Result<()> {
     let restore = Restore { objects, volumes_with_data, options: Options::default() };
-    let course =
-        Course { consent, connection, is_json: false, colours: Colours::default(), failing: &[] };
+    let course = Course::for_restore(connection, consent, expectation);
     let path = path("", "restores", &[]);
     course.follow(
         &|options, _| connection.post(&path, &Restore { options, ..restore.clone() }),
@@ -94,9 +104,33 @@ pub fn restore(
     )
 }
 
+/// Waits for the workloads that use `claims`, which are present objects. Writes nothing.
+pub fn await_workloads(
+    connection: &Connection,
+    claims: Vec<Value>,
+    consent: Consent,
+    find_hindrances: FindHindrances<'_>,
+) -> anyhow::Result<()> {
+    let restore = Restore { objects: claims, ..Restore::default() };
+    let expectation = Expectation { workloads: &[], find_hindrances };
+    let course = Course::for_restore(connection, consent, expectation);
+    let path = path("", "restores", &[]);
+    let ask = |_: Options, _: Option<i64>| connection.post::<Plan>(&path, &restore);
+    let plan = course.settled(&ask, restore.options, None)?;
+    course.wait(&ask, restore.options, &plan, &Concerned::default())
+}
+
 pub(crate) fn confirm(is_given: bool, question: &str) -> anyhow::Result<()> {
     ensure!(is_given || output::ask(question)?, "nothing was changed; --yes does not ask");
     Ok(())
+}
+
+fn add_awaited(plan: &mut Plan, workloads: &[Object]) {
+    for workload in workloads {
+        if !plan.awaited.contains(workload) {
+            plan.awaited.push(workload.clone());
+        }
+    }
 }
 
 /// All that `--force` would override or accept.
@@ -126,7 +160,22 @@ pub(crate) fn keep_losses(outcome: &mut Plan, earlier: &[Step]) {
     }
 }
 
-impl Course<'_> {
+impl<'a> Course<'a> {
+    fn for_restore(
+        connection: &'a Connection,
+        consent: Consent,
+        expectation: Expectation<'a>,
+    ) -> Self {
+        Self {
+            consent,
+            connection,
+            is_json: false,
+            colours: Colours::default(),
+            failing: expectation.workloads,
+            find_hindrances: Some(expectation.find_hindrances),
+        }
+    }
+
     pub fn follow(&self, ask: Ask<'_>, data: Option<Data<'_>>) -> anyhow::Result<()> {
         let Consent { dry_run, force, yes, .. } = self.consent;
         let options = Options { perform: false, force, batch: rand::random::<u32>().max(1) };
@@ -187,6 +236,7 @@ impl Course<'_> {
     /// Finds what depends on an undo, and adds it to the plan. The objects of a backup have never worked here.
     pub fn examine(&self, plan: &mut Plan) -> Concerned {
         if plan.change.is_none() && plan.moment.is_none() {
+            add_awaited(plan, self.failing);
             return Concerned::default();
         }
         self.connection.end_requests_in(self.consent.timeout.saturating_add(READ_GRACE));
@@ -199,13 +249,7 @@ impl Course<'_> {
         if plan.steps.iter().any(Step::writes) {
             plan.warnings.extend(concerned.notes());
         }
-        let further: Vec<_> = concerned
-            .workloads
-            .iter()
-            .filter(|workload| !plan.awaited.contains(workload))
-            .cloned()
-            .collect();
-        plan.awaited.extend(further);
+        add_awaited(plan, &concerned.workloads);
         concerned
     }
 
@@ -219,7 +263,8 @@ impl Course<'_> {
         if self.consent.no_wait || self.consent.dry_run {
             return Ok(());
         }
-        self.readiness(ask, options, plan, concerned, &mut wait::printer())?.report()
+        let readiness = self.readiness(ask, options, plan, concerned, &mut wait::printer())?;
+        if self.find_hindrances.is_some() { readiness.report_restore() } else { readiness.report() }
     }
 
     /// Waits for the workloads of a performed plan. `options` must not ask for writes.
@@ -238,8 +283,14 @@ impl Course<'_> {
             let rest = Course { consent: Consent { timeout, ..self.consent }, ..*self };
             rest.settled(ask, options, plan.change.as_ref().map(|change| change.id))
         };
-        let readiness =
-            wait::until_ready(self.connection, plan, &replan, self.consent.timeout, observe)?;
+        let readiness = wait::until_ready(
+            self.connection,
+            plan,
+            &replan,
+            self.consent.timeout,
+            self.find_hindrances,
+            observe,
+        )?;
         let left = self.consent.timeout.saturating_sub(begun.elapsed());
         self.connection.end_requests_in(left.saturating_add(READ_GRACE));
         let problems = concerned.remaining(self.connection, left, observe);

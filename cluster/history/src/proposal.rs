@@ -119,7 +119,14 @@ impl Proposal {
             no_wait: false,
             timeout: TIMEOUT,
         };
-        Course { consent, connection, is_json: false, colours: Colours::default(), failing: &[] }
+        Course {
+            consent,
+            connection,
+            is_json: false,
+            colours: Colours::default(),
+            failing: &[],
+            find_hindrances: None,
+        }
     }
 
     fn send(&self, connection: &Connection, options: Options) -> Result<Plan, Error> {

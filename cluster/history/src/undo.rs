@@ -107,6 +107,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         is_json: format.is_json(),
         colours: *colours,
         failing: &[],
+        find_hindrances: None,
     };
     let object = undo.object.clone().filter(|object| access::as_namespace(object).is_none());
     match arguments.to {

@@ -1,6 +1,6 @@
 //! The wait after an undo or a restore: until its workloads and claims are ready, or a controller has repeated the change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
@@ -20,6 +20,12 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Time after which a cluster counts as one without controllers or a scheduler. It outlasts their election.
 const UNATTENDED_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time before a restore looks for hindrances, and between two looks. A node that has just returned reports sooner.
+const HINDRANCE_INTERVAL: Duration = Duration::from_secs(5);
+/// Pods that one such look examines, with a few requests for each.
+const MAX_EXAMINED_PODS: usize = 20;
+/// Time after which restored workloads have to be ready again. A container without a probe is ready until it fails.
+const CONFIRMATION_DELAY: Duration = Duration::from_secs(2);
 /// Workloads that are read at once.
 const WORKERS: usize = 8;
 /// Unready workloads whose events are read, which happens after the time is up.
@@ -30,6 +36,17 @@ type Pending<'a> = Vec<(&'a Object, Unready)>;
 
 /// Gets a line of progress after each round. An error ends the wait.
 pub type Observer<'a> = &'a mut dyn FnMut(String) -> anyhow::Result<()>;
+
+/// A cause outside of a pod that keeps it from running.
+pub struct Hindrance {
+    /// The cause, and the next step.
+    pub advice: String,
+    /// True if the cluster does not get past it by itself.
+    pub is_lasting: bool,
+}
+
+/// Takes the namespace and the name of a pod that a workload waits for.
+pub type FindHindrances<'a> = &'a dyn Fn(&str, &str) -> anyhow::Result<Vec<Hindrance>>;
 
 /// The end of a wait. A tally reads `2 workloads`, and the faults have a line for each.
 pub enum Readiness {
@@ -44,7 +61,7 @@ pub enum Readiness {
         tally: String,
         faults: String,
     },
-    /// The workloads have become ready, but the diagnosis still has a problem.
+    /// The workloads have a [`Hindrance`], or they have become ready and the diagnosis still has a problem.
     Broken {
         faults: String,
     },
@@ -68,26 +85,70 @@ impl Readiness {
         }
         Ok(())
     }
+
+    /// Prints the end of a restore's wait, and fails unless all is ready.
+    pub(crate) fn report_restore(self) -> anyhow::Result<()> {
+        let failure = match self {
+            Self::NothingAwaited | Self::Ready { .. } => return self.report(),
+            Self::Unattended { faults } => {
+                format!(
+                    "no controller or scheduler acts on it; `coracle status` tells why\n{faults}"
+                )
+            }
+            Self::Late { tally, faults } => {
+                format!(
+                    "{tally} did not become ready in time; `coracle status` tells why\n{faults}"
+                )
+            }
+            Self::Broken { faults } => format!("not all workloads can start\n{faults}"),
+        };
+        bail!(
+            "the restore is written, but {failure}\nto wait again afterwards, repeat the command without --force"
+        )
+    }
 }
 
 /// `replan` asks for the same plan again.
+///
+/// Only a restore has `find_hindrances`. No diagnosis follows its wait, so that looks at ready workloads twice.
 pub(crate) fn until_ready(
     connection: &Connection,
     plan: &Plan,
     replan: &dyn Fn() -> anyhow::Result<Plan>,
     timeout: Duration,
+    find_hindrances: Option<FindHindrances<'_>>,
     observe: Observer<'_>,
 ) -> anyhow::Result<Readiness> {
     let begun = Instant::now();
     let is_contested = contested_steps(plan).into_values().flatten().any(is_written);
-    let unread =
-        || Unready { reason: "there was no time to look at it".to_owned(), ..Unready::default() };
-    let mut pending: Vec<_> = plan.awaited.iter().map(|it| (it, unread())).collect();
+    let needs_confirmation = find_hindrances.is_some() && !plan.awaited.is_empty();
+    let mut is_confirming = false;
+    let mut pending = unread(&plan.awaited);
     let mut replanned = begun;
+    let mut examined = begun;
     loop {
         pending =
             still_pending(pending, &|it| look(connection, it), &|| begun.elapsed() >= timeout);
         let elapsed = begun.elapsed();
+        if !pending.is_empty() {
+            is_confirming = false;
+        } else if needs_confirmation && !is_confirming && elapsed + 2 * CONFIRMATION_DELAY < timeout
+        {
+            is_confirming = true;
+            pending = unread(&plan.awaited);
+            std::thread::sleep(CONFIRMATION_DELAY);
+            continue;
+        }
+        if let Some(find) = find_hindrances
+            && (elapsed >= timeout || examined.elapsed() >= HINDRANCE_INTERVAL)
+        {
+            let found = hindrances(find, &pending);
+            if found.iter().any(|hindrance| hindrance.is_lasting || elapsed >= timeout) {
+                let faults = format!("{}\n{}", faults(connection, &pending), advice(&found));
+                return Ok(Readiness::Broken { faults });
+            }
+            examined = Instant::now();
+        }
         let is_unattended =
             elapsed >= UNATTENDED_TIMEOUT && pending.iter().all(|(_, it)| it.is_unattended);
         let is_ready = pending.is_empty() && (!is_contested || elapsed >= REPEAT_INTERVAL);
@@ -116,6 +177,29 @@ pub(crate) fn until_ready(
         }
         std::thread::sleep(PAUSE);
     }
+}
+
+fn unread(awaited: &[Object]) -> Pending<'_> {
+    let reason =
+        || Unready { reason: "there was no time to look at it".to_owned(), ..Unready::default() };
+    awaited.iter().map(|object| (object, reason())).collect()
+}
+
+/// Ends at the first error, which the workloads' own reasons show too.
+fn hindrances(find: FindHindrances<'_>, pending: &[(&Object, Unready)]) -> Vec<Hindrance> {
+    let pods = pending.iter().flat_map(|(workload, unready)| {
+        unready.pods.iter().map(move |pod| (workload.namespace.as_str(), pod.as_str()))
+    });
+    let found =
+        pods.take(MAX_EXAMINED_PODS).map_while(|(namespace, pod)| find(namespace, pod).ok());
+    found.flatten().collect()
+}
+
+/// A line for each cause, which several pods may share.
+fn advice(hindrances: &[Hindrance]) -> String {
+    let lines: BTreeSet<String> =
+        hindrances.iter().map(|hindrance| printable(&hindrance.advice)).collect();
+    lines.into_iter().collect::<Vec<_>>().join("\n")
 }
 
 fn tally<'a>(awaited: impl IntoIterator<Item = &'a Object>) -> String {

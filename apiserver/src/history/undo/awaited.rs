@@ -2,6 +2,9 @@
 //!
 //! Bare pods and ReplicaSets have no record of health, nor has a workload of a backup or of an earlier release. For them the
 //! evidence is the wanted state, and else the pods of that time. A namespace's deletion takes the pods first, and leaves a last status in which none is ready.
+//!
+//! A restore is run because a workload is down, so the present state excuses none. It leaves out only a workload that
+//! was not ready in the backup, and has never worked here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,21 +92,23 @@ impl Awaited {
                     candidates.extend(self.0.remove_entry(&step.object));
                 }
             }
-            let pods = if candidates.values().all(|candidate| candidate.is_ready) {
-                Vec::new()
-            } else {
-                witnesses(States { registry, view }, namespace, time).await?
+            // The pods here tell nothing of a backup's time.
+            let pods = match time {
+                Some(time) if candidates.values().any(|candidate| !candidate.is_ready) => {
+                    witnesses(States { registry, view }, namespace, time).await?
+                }
+                Some(_) | None => Vec::new(),
             };
             for (object, candidate) in candidates {
                 if candidate.desired == 0 || !rights.may("get", &path_of(&object, "get")).await {
                     continue;
                 }
-                // The pods here tell nothing of a backup's time.
-                let is_saved = candidate.is_wanted && time.is_none();
+                let uses_restored_objects = time.is_none() && !candidate.is_wanted;
                 let health = health::find(&call.state.journal, &object).await?;
                 if candidate.is_ready
-                    || time.is_some() && health.is_some_and(|health| health.has_worked())
-                    || !is_saved && candidate.had_ready_pods(&pods)
+                    || uses_restored_objects
+                    || health.is_some_and(|health| health.has_worked())
+                    || candidate.had_ready_pods(&pods)
                     || was_ready_until_restart(States { registry, view }, &object, time).await?
                 {
                     plan.awaited.push(object);
@@ -114,8 +119,9 @@ impl Awaited {
         }
         if !excused.is_empty() {
             let names = excused.join(", ");
+            let when = if time.is_some() { "before" } else { "in the backup" };
             plan.warnings.push(format!(
-                "the command does not wait for what was not ready before either: {names}"
+                "the command does not wait for what was not ready {when} either: {names}"
             ));
         }
         Ok(())
@@ -246,19 +252,18 @@ fn has_claim_among(set: &Value, inputs: &BTreeSet<(&str, &str)>) -> bool {
     })
 }
 
-/// The pods that a namespace had at `time`, or that it has now.
+/// The pods that a namespace had at `time`.
 async fn witnesses(
     states: States<'_>,
     namespace: &str,
-    time: Option<Timestamp>,
+    time: Timestamp,
 ) -> Result<Vec<Witness>, Status> {
-    let second = time.unwrap_or_else(|| states.registry.sources.now()).as_second();
+    let second = time.as_second();
     let mut pods = Vec::new();
     let present = states.registry.resource("", "pods").map(|kind| kind.cached_in(namespace));
     for entry in present.unwrap_or_default() {
         pods.extend(entry.object()?.and_then(|pod| witness(&pod, second)));
     }
-    let Some(time) = time else { return Ok(pods) };
     let search = Search::of([Term::namespace(namespace)]).since(time.as_microsecond());
     let mut cursor = states.view.search(search);
     let is_of_pod =

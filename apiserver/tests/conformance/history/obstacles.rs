@@ -129,6 +129,32 @@ async fn a_creation_removes_only_the_leases_of_expired_reservations() {
 }
 
 #[tokio::test]
+async fn a_restore_excuses_only_a_workload_that_was_not_ready_in_the_backup() {
+    let world = world_for_pods().await;
+    world.post("/api/v1/nodes", &json!({"metadata": {"name": "node"}})).await.expect(201);
+    let spec =
+        json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let claim = json!({"metadata": {"name": "data"}, "spec": spec});
+    let claim = world.post(CLAIMS, &claim).await.expect(201);
+    let mut user = workload("db");
+    user["spec"]["template"]["spec"]["volumes"] =
+        json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
+    let down = world.post(&format!("{APPS}/deployments"), &user).await.expect(201);
+    let mut ready = down.clone();
+    ready["status"] =
+        json!({"observedGeneration": 1, "replicas": 1, "readyReplicas": 1, "updatedReplicas": 1});
+    for (objects, is_awaited) in
+        [(json!([claim]), true), (json!([claim, ready]), true), (json!([claim, down]), false)]
+    {
+        let request = json!({"objects": objects});
+        let plan = world.post(&format!("{PREFIX}/restores"), &request).await.expect(200);
+        assert_eq!(plan["awaited"][0]["name"] == "db", is_awaited, "{plan}");
+        let is_excused = plan["warnings"].to_string().contains("not ready in the backup");
+        assert_ne!(is_excused, is_awaited, "{plan}");
+    }
+}
+
+#[tokio::test]
 async fn a_restarted_pod_is_awaited_and_gets_a_new_uid_if_its_kubelet_is_silent() {
     let world = world_for_pods().await;
     world.post("/api/v1/nodes", &json!({"metadata": {"name": "node"}})).await.expect(201);

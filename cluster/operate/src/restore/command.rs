@@ -68,7 +68,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     source.file()?;
     match part.is_given() {
         true => part.restore(source, path, part.consent(arguments.force)),
-        false => lost_volumes::restore_all(source, path),
+        false => lost_volumes::restore_all(source, path, part.consent(arguments.force)),
     }
 }
 

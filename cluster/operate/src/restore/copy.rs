@@ -54,7 +54,10 @@ impl NamespaceCopy<'_> {
     /// Rewrites the selection, and returns the notes for the user. PersistentVolumes only follow their claims' UIDs:
     /// the caller must renew or drop each of them.
     pub fn apply(&self, selection: &mut Selection) -> anyhow::Result<Vec<String>> {
-        let Selection { objects, containers } = selection;
+        let Selection { objects, containers, operated } = selection;
+        for workload in operated {
+            self.to.clone_into(&mut workload.namespace);
+        }
         let is_whole = objects.iter().any(|object| is(object, NAMESPACE));
         let mut notes = Vec::new();
         for object in std::mem::take(objects) {
@@ -310,7 +313,11 @@ mod tests {
             json!({"apiVersion": "v1", "kind": NAMESPACE, "metadata": {"uid": "c"}}),
         ];
         let definition = json!({"spec": {"group": "x.io", "names": {"kind": "Db"}}});
-        let mut selection = Selection { objects, containers: [(String::new(), definition)].into() };
+        let mut selection = Selection {
+            objects,
+            containers: [(String::new(), definition)].into(),
+            ..Selection::default()
+        };
         let notes = NamespaceCopy { from: "shop", to: "copy" }.apply(&mut selection)?;
         assert!(is(&selection.objects[0], CLAIM));
         assert_eq!(owners(&selection.objects[0]).count(), 0);

@@ -2,64 +2,89 @@
 
 use std::path::Path;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
+use history::{Connection, Consent};
 use kubelet_lite::volume::transfer::Content;
-use local::files;
+use local::kubernetes::Api;
 use local::progress::Progress;
+use local::{data_dir, files};
 
+use super::stale_mounts::StaleMounts;
+use super::{lost_nodes, present};
 use crate::backup::Source;
 use crate::inspect::objects;
 use crate::volumes::{Provisioned, Streams, deliver};
 
 /// `restore --volumes`: all bound volumes of the cluster.
-pub fn restore_all(source: &Source, data_dir: &Path) -> anyhow::Result<()> {
+///
+/// It waits for the workloads of all of them, since an earlier attempt may have brought the files.
+pub fn restore_all(source: &Source, data_dir: &Path, consent: Consent) -> anyhow::Result<()> {
     let manifest =
         Progress::during("checking the backup", || source.unpack(files::scratch()?.path()))?
             .manifest;
     ensure!(manifest.volumes, "the backup has no volumes, because it was made without --volumes");
     let mut volumes = Vec::new();
-    objects::each(&objects::connect(data_dir)?, "/api/v1/persistentvolumes", &mut |volume| {
+    let api = objects::connect(data_dir)?;
+    objects::each(&api, "/api/v1/persistentvolumes", &mut |volume| {
         volumes.extend(Provisioned::of(&volume).filter(|volume| volume.is_bound));
         true
     })?;
     if volumes.is_empty() {
         println!("the cluster has no bound local volume");
+        return Ok(());
     }
-    LostVolumes::find(data_dir, volumes)?.restore(source)
+    LostVolumes::find(data_dir, volumes.clone())?.restore(source)?;
+    if consent.no_wait {
+        return Ok(());
+    }
+    let mut claims = Vec::new();
+    for volume in &volumes {
+        claims.extend(present::bound_claim(&api, volume)?);
+    }
+    let connection = Connection::open(&data_dir.join(data_dir::KUBECONFIG))?;
+    let find_hindrances = |namespace: &str, pod: &str| lost_nodes::hindrances(&api, namespace, pod);
+    history::await_workloads(&connection, claims, consent, &find_hindrances).inspect_err(|_| {
+        eprintln!("note: to replace the files that a volume has, restore it with --object pvc/NAME --force");
+    })
 }
 
 /// Volumes whose directory is missing or empty.
 pub struct LostVolumes {
+    api: Api,
     streams: Streams,
-    pub volumes: Vec<Provisioned>,
+    volumes: Vec<Provisioned>,
+    /// The volumes among them that have no directory, so that no pod can mount them.
+    missing: Vec<Provisioned>,
     /// Errors of the nodes that cannot be asked.
-    pub failures: Vec<anyhow::Error>,
+    failures: Vec<anyhow::Error>,
 }
 
 impl LostVolumes {
     /// Asks the nodes, and reports the volumes that have files.
     pub fn find(data_dir: &Path, candidates: Vec<Provisioned>) -> anyhow::Result<Self> {
         let streams = Streams::of_server(data_dir)?;
-        let (mut volumes, mut failures) = (Vec::new(), Vec::new());
+        let mut volumes = Vec::new();
+        let mut missing = Vec::new();
+        let mut failures = Vec::new();
         for volume in candidates {
             match streams.check(&volume) {
                 Ok(Content::Files) => println!("{volume} has files, which stay"),
-                Ok(Content::Missing) => volumes.push(volume),
-                Ok(Content::Empty) => {
-                    eprintln!(
-                        "note: if {volume} gets files, a pod that runs with it sees them only once it is made anew"
-                    );
+                Ok(Content::Empty) => volumes.push(volume),
+                Ok(Content::Missing) => {
+                    missing.push(volume.clone());
                     volumes.push(volume);
                 }
                 Err(error) => failures.push(error.context(format!("cannot restore {volume}"))),
             }
         }
-        Ok(Self { streams, volumes, failures })
+        Ok(Self { api: Api::of_server(data_dir)?, streams, volumes, missing, failures })
     }
 
-    /// `source` must have been verified.
+    /// Fills the volumes, and replaces the pods that have mounted their former directories. `source` must have been
+    /// verified.
     pub fn restore(self, source: &Source) -> anyhow::Result<()> {
-        let Self { streams, volumes, mut failures } = self;
+        let Self { api, streams, volumes, missing, mut failures } = self;
+        let stale = StaleMounts::find(&api, &volumes)?;
         let outcomes = match volumes.is_empty() {
             true => Vec::new(),
             false => source.read(|stream| {
@@ -67,16 +92,40 @@ impl LostVolumes {
                 deliver(&mut progress.count(stream), &streams, &volumes)
             })?,
         };
-        for volume in volumes.iter().filter(|one| outcomes.iter().all(|(found, _)| found != one)) {
-            eprintln!("warning: {volume} has no files, and the backup does not have it");
+        let mut reasons = Vec::new();
+        for volume in &volumes {
+            if outcomes.iter().any(|(delivered, _)| *delivered == volume) {
+                continue;
+            }
+            let reason = format!("{volume} has no files, and the backup does not have it");
+            if missing.contains(volume) {
+                reasons.push(format!("{reason}; restore it from another backup"));
+            } else {
+                eprintln!("warning: {reason}");
+            }
         }
+        let mut replaced = Vec::new();
         for (volume, outcome) in outcomes {
-            failures.extend(outcome.map(|()| println!("restored {volume}")).err());
+            if let Err(error) = outcome {
+                failures.push(error);
+                continue;
+            }
+            println!("restored {volume}");
+            // A node keeps an empty directory if the backup's is empty too.
+            if missing.contains(volume) || !matches!(streams.check(volume), Ok(Content::Empty)) {
+                replaced.push(volume);
+            }
         }
-        if failures.is_empty() {
-            return Ok(());
+        reasons.extend(stale.replace_pods(&api, &replaced));
+        if !failures.is_empty() {
+            reasons.extend(failures.iter().map(|error| format!("{error:#}")));
+            reasons.push(
+                "run the command again when the nodes are ready, or move a claim to another node with \
+                 --object pvc/NAME --to-node NODE --force"
+                    .to_owned(),
+            );
         }
-        let reasons = Vec::from_iter(failures.iter().map(|error| format!("{error:#}")));
-        bail!("{}; run the command again when the nodes are ready", reasons.join("; "))
+        ensure!(reasons.is_empty(), "{}", reasons.join("\n"));
+        Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use history::{Connection, Consent, Data};
+use history::{Connection, Consent, Data, Expectation};
 use local::kubernetes::{Api, text};
 use local::progress::Progress;
 use local::{data_dir, files};
@@ -14,11 +14,11 @@ use serde_json::{Value, json};
 
 use super::copy::NamespaceCopy;
 use super::lost_volumes::LostVolumes;
-use super::parking;
 use super::part_volumes::{VolumePlan, VolumePlanner};
 use super::present::{self, POLICY};
 use super::registry::{self, LostImages};
 use super::selection::{NAMESPACE, Selection, is};
+use super::{lost_nodes, parking};
 use crate::backup::contents::{BEHIND_KMS, REGISTRY};
 use crate::backup::{Contents, Source, Unpacked};
 use crate::volumes::Streams;
@@ -29,6 +29,7 @@ const OTHER_FOLDERS: [&str; 4] = ["allocations/", "events/", "masterleases/", "r
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(group = clap::ArgGroup::new("part").multiple(true).conflicts_with_all(["volumes", "allow_incomplete"]))]
+#[command(group = clap::ArgGroup::new("running").multiple(true).args(["namespace", "object", "volumes"]))]
 pub struct Part {
     /// Restore this namespace into the running cluster, with its volumes; with --object, that object's namespace
     #[arg(short, long, value_name = "NAME", group = "part")]
@@ -52,10 +53,10 @@ pub struct Part {
     #[arg(short, long, requires = "part")]
     yes: bool,
     /// Do not wait until the restored workloads are ready
-    #[arg(long, requires = "part")]
+    #[arg(long, requires = "running")]
     no_wait: bool,
     /// Time to wait for a deletion that is under way, for a server, and for those workloads
-    #[arg(long, requires = "part", value_name = "DURATION", default_value = "2m", value_parser = settings::flags::duration)]
+    #[arg(long, requires = "running", value_name = "DURATION", default_value = "2m", value_parser = settings::flags::duration)]
     timeout: Duration,
 }
 
@@ -105,7 +106,7 @@ impl Part {
         if let Some(to) = &self.to_namespace {
             self.copy(&api, &mut selection, to)?;
         }
-        let Selection { mut objects, containers } = selection;
+        let Selection { mut objects, containers, operated } = selection;
         for (place, container) in containers {
             if !present::get(&api, &place)?.is_some_and(|it| present::is_live(&it)) {
                 objects.push(container);
@@ -140,7 +141,11 @@ impl Part {
         };
         let connection = Connection::open(&path.join(data_dir::KUBECONFIG))?;
         let data = Data { is_missing, place: &mut place };
-        let outcome = history::restore(&connection, (objects, with_data), consent, data);
+        let find_hindrances =
+            |namespace: &str, pod: &str| lost_nodes::hindrances(&api, namespace, pod);
+        let expectation = Expectation { workloads: &operated, find_hindrances: &find_hindrances };
+        let outcome =
+            history::restore(&connection, (objects, with_data), consent, data, expectation);
         for name in retained {
             let patch = json!({"spec": {POLICY: "Delete"}});
             eprintln!(

@@ -6,6 +6,8 @@ use objects::bin_list::{self, Bin};
 use objects::fields::{has, text};
 use serde_json::Value;
 
+use crate::volumes::Provisioned;
+
 pub const POLICY: &str = "persistentVolumeReclaimPolicy";
 pub const VOLUMES: &str = "/api/v1/persistentvolumes";
 
@@ -79,6 +81,15 @@ pub fn claim(api: &Api, saved: &Value) -> anyhow::Result<Option<Value>> {
 
 pub fn live_claim(api: &Api, saved: &Value) -> anyhow::Result<Option<Value>> {
     Ok(claim(api, saved)?.filter(is_live))
+}
+
+/// The claim that is bound to this very volume, unless it is being deleted.
+pub fn bound_claim(api: &Api, volume: &Provisioned) -> anyhow::Result<Option<Value>> {
+    let (namespace, name) = volume.claim.split_once('/').unwrap_or_default();
+    let named = serde_json::json!({"metadata": {"namespace": namespace, "name": name}});
+    // The name of a directory may have a suffix after that of its volume.
+    let volume_name = volume.directory.split('_').next().unwrap_or_default();
+    Ok(live_claim(api, &named)?.filter(|claim| text(claim, "spec.volumeName") == volume_name))
 }
 
 /// The volume that is released when the claim `wanted` replaces its namesake.

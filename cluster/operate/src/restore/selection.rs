@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use anyhow::{Context, bail};
+use apiserver::history::api::Object;
+use apiserver::history::readiness::Workload;
 use local::kubernetes::{elements, text};
 use serde_json::Value;
 
@@ -26,6 +28,8 @@ pub struct Selection {
     /// The namespaces and definitions that the objects need, by their paths in the API. Only those that are
     /// missing are restored, since the present ones serve other objects too.
     pub containers: BTreeMap<String, Value>,
+    /// The workloads that a custom object's operator had made, and has to make again.
+    pub operated: Vec<Object>,
 }
 
 impl Selection {
@@ -64,8 +68,10 @@ impl Selection {
             }
         }
         let mut claims = in_namespace(lookup, namespace, "persistentvolumeclaims/")?;
+        let mut operated = Vec::new();
         if definitions.iter().any(|it| defines(it, &found[0])) {
             let family = with_dependents(lookup, &found[0], namespace)?;
+            operated.extend(family.iter().filter_map(ready_workload));
             claims.retain(|claim| {
                 let name = text(claim, "/metadata/name");
                 let is_used = |it: &Value| {
@@ -77,6 +83,7 @@ impl Selection {
             claims.retain(|claim| uses(&found[0], text(claim, "/metadata/name")));
         }
         let mut selection = Self::completed(lookup, [found, claims].concat())?;
+        selection.operated = operated;
         if !text(&selection.objects[0], "/metadata/namespace").is_empty() {
             let path = format!("/api/v1/namespaces/{namespace}");
             selection
@@ -104,8 +111,26 @@ impl Selection {
                 containers.insert(path, definition);
             }
         }
-        Ok(Self { objects, containers })
+        Ok(Self { objects, containers, operated: Vec::new() })
     }
+}
+
+/// The name of a Deployment or a StatefulSet that is ready. The names of an operator's other workloads may be random.
+fn ready_workload(state: &Value) -> Option<Object> {
+    let kind = text(state, "/kind");
+    let resource = match (group(state), kind) {
+        ("apps", "Deployment") => "deployments",
+        ("apps", "StatefulSet") => "statefulsets",
+        _ => return None,
+    };
+    let workload = Workload { resource, state };
+    workload.unready(None).is_none().then(|| Object {
+        group: "apps".to_owned(),
+        resource: resource.to_owned(),
+        kind: kind.to_owned(),
+        namespace: text(state, "/metadata/namespace").to_owned(),
+        name: text(state, "/metadata/name").to_owned(),
+    })
 }
 
 /// The UIDs of an object's owners.
@@ -284,5 +309,17 @@ mod tests {
             };
             assert_eq!(told, expected);
         }
+    }
+
+    #[test]
+    fn the_workloads_of_a_custom_objects_operator_are_expected() -> anyhow::Result<()> {
+        for (kind, name, expected) in
+            [("ty.y.io", "top", "Deployment b/web"), ("ty.x.io", "top", ""), ("deploy", "web", "")]
+        {
+            let selection = Selection::of_object(&lookup, kind, name, "b")?;
+            let names: Vec<_> = selection.operated.iter().map(ToString::to_string).collect();
+            assert_eq!(names.join(", "), expected, "{kind}");
+        }
+        Ok(())
     }
 }
