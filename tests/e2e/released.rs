@@ -359,6 +359,18 @@ fn a_cluster_of_0_3_has_its_disk_bins_history_images_and_former_context() {
 }
 
 #[test]
+fn a_cluster_of_0_3_outlasts_a_prune_and_needs_no_shared_store_after_its_start() {
+    let machine = Machine::unpack("up-d8c37d5");
+    machine.ok("coracle image store --prune");
+    let kept = machine.ok("coracle image store");
+    assert!(kept.contains("localhost/plain") && !kept.contains("localhost/left"), "{kept}");
+    machine.ok("coracle start demo; coracle down --all --now
+        test -z \"$(ls /var/lib/coracle-clusters/.images/*/clusters)\"
+        rm -r /var/lib/coracle-clusters/.images; coracle start demo");
+    assert_layers(&machine);
+}
+
+#[test]
 fn clusters_that_0_3_simulated_unasked_stay_simulated() {
     let machine = Machine::unpack("simulated-d8c37d5");
     let assert_simulated = |start: &str| {

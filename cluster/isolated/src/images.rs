@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::Context;
 use container_runtime::image::machine::{self, Answer, KEPT_LOGIN, MAX_LINE_BYTES, Pull, Request};
-use container_runtime::image::shared::Unwanted;
 use container_runtime::image::{self, Credentials, Delivery, Reference, Registries, Store};
 use ipnet::IpNet;
 use kubelet_lite::checkpoint::blocking;
@@ -32,6 +31,7 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 struct Puller {
+    cluster: Store,
     shared: Store,
     registries: Registries,
     logins: NodeCredentials,
@@ -60,13 +60,15 @@ impl Reach {
 }
 
 pub(crate) fn serve(stage: &Stage, options: &Settings, data_dir: &Path) -> anyhow::Result<()> {
-    let (cluster, flags) = (images_path(data_dir), &options.containers.registries);
+    let cluster = Store::open_for_nodes(&images_path(data_dir))?;
+    let flags = &options.containers.registries;
     let pods = options.parts.controllers.pod_ranges().unwrap_or(DEFAULT_CLUSTER_CIDR.into());
     let ipv4 = [isolation::nodes(), pods.ipv4, options.service_ranges.v4()].map(IpNet::from);
     let ipv6 =
         [pods.ipv6, options.service_ranges.get().v6()].into_iter().flatten().map(IpNet::from);
     let puller = Puller {
-        shared: Store::open_for_nodes(&cluster)?.shared().context("its images are gone")?.clone(),
+        shared: cluster.shared().context("its images are gone")?.clone(),
+        cluster,
         registries: flags.for_pulls(data_dir)?,
         logins: flags.credentials(),
         kubelet: Entry::Kubelet.at(data_dir),
@@ -119,7 +121,7 @@ impl Puller {
             }
             Request::Pull(pull) if self.declines(&pull).await => Answer::Declined,
             Request::Pull(pull) => match self.clone().pull(pull, stop).await.context("stopped")? {
-                Ok(pulled) => Answer::Pulled(Box::new(delivery.insert(pulled).images.remove(0))),
+                Ok(pulled) => Answer::Pulled(Box::new(delivery.insert(pulled).images[0].clone())),
                 Err(error) => Answer::Failed {
                     reason: error.to_string(),
                     depends_on_credentials: error.depends_on_credentials(),
@@ -129,7 +131,15 @@ impl Puller {
         node.write_all(&machine::line(&answer)).await?;
         if let Some(delivery) = delivery {
             let _ = tokio::time::timeout(NODE_TIMEOUT, node.read_u8()).await;
-            blocking(move || drop(delivery)).await;
+            let cluster = self.cluster.clone();
+            let link = move || {
+                let linked = cluster.link(&delivery.images);
+                drop(delivery);
+                linked
+            };
+            if let Err(error) = blocking(link).await {
+                tracing::warn!(%error, "the data directory lacks a pulled image");
+            }
             self.trim(Vec::new()).await;
         }
         Ok(())
@@ -186,8 +196,8 @@ impl Puller {
     }
 
     async fn trim(&self, ids: Vec<String>) {
-        let shared = self.shared.clone();
-        if let Err(error) = blocking(move || shared.trim(Unwanted::These(&ids))).await {
+        let cluster = self.cluster.clone();
+        if let Err(error) = blocking(move || cluster.report_change(ids)).await {
             tracing::warn!(%error, "unused images stay in the shared store");
         }
     }

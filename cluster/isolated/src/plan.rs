@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use base::file::{PRIVATE, PUBLIC};
 use base::order::Order;
+use container_runtime::image::links;
 use local::data_dir::{self, BOOTSTRAP_KUBECONFIG, Entry};
 use local::isolated::{Isolated, KUBELET, VOLUMES};
 use local::nodes::{FurtherNode, MAX_NODES};
@@ -93,6 +94,11 @@ pub fn sockets(data_dir: &Path) -> PathBuf {
     data_dir::runtime_path(data_dir).join("machine")
 }
 
+/// The hard links to blobs that other clusters have too, which no node may write to.
+fn image_links(data_dir: &Path) -> PathBuf {
+    data_dir::images_path(data_dir).join(links::DIRECTORY)
+}
+
 pub fn api_url(number: u32) -> String {
     format!("https://{}:{API_PORT}", isolation::address(number))
 }
@@ -129,10 +135,11 @@ impl Plan {
     }
 
     /// The directories that all nodes have from the cluster's.
-    fn shared(&self) -> [Mount; 4] {
+    fn shared(&self) -> [Mount; 5] {
         let (path, kubelet) = (&self.data_dir, Path::new(KUBELET));
         [
             Mount::writable(data_dir::images_path(path), data_dir::images_path(kubelet)),
+            Mount { target: image_links(kubelet), ..Mount::shown(image_links(path)) },
             Mount::writable(
                 data_dir::runtime_path(path).join(PULL_RECORDS),
                 kubelet.join(PULL_RECORDS),
@@ -158,7 +165,12 @@ impl Plan {
         mounts.extend(self.pull_settings.iter().map(Mount::shown));
         if role != Role::Agent {
             let source = all.store_directory(&self.data_dir, number);
-            mounts.push(Mount::writable(source, self.data_dir_within(role, number)));
+            let target = self.data_dir_within(role, number);
+            mounts.push(Mount::writable(&source, target));
+            if source == self.data_dir {
+                let shown = Mount::shown(image_links(&source));
+                mounts.push(Mount { target: image_links(target), ..shown });
+            }
         }
         let named = self.named_mounts(number);
         let is_covered = named.iter().any(|mount| Path::new(PROGRAM).starts_with(&mount.target));
@@ -221,7 +233,7 @@ impl Plan {
         let words = [vec![Role::Agent.name().to_owned()], values.words(), own].concat();
         let mut variables = self.with_confinement(variables);
         variables.push(image_cache::variable(self.image_cache.as_deref()));
-        variables.extend(image_cache::store_variable(&self.data_dir));
+        variables.extend(image_cache::store_variables(&self.data_dir));
         let (outdated, files) = (credentials.outdated(directory), credentials.files(directory));
         Spec {
             name: node.name.clone(),
@@ -441,6 +453,19 @@ mod tests {
         assert_eq!([0, 1, 2].map(|at| has(at, "/data")), [true, false, false]);
         assert_eq!([0, 1, 2].map(|at| has(at, "/logs")), [true, true, false]);
         assert_eq!([0, 1, 2].map(|at| has(at, "/proc")), [false, false, true]);
+    }
+
+    #[test]
+    fn no_node_can_write_to_the_blobs_of_other_clusters() {
+        let linked = Path::new("/data/runtime/images/linked");
+        for spec in specs("--isolated --nodes 3 --control-planes 2") {
+            let mounts = &spec.root.mounts;
+            for (at, mount) in mounts.iter().enumerate().filter(|(_, mount)| !mount.read_only) {
+                let Ok(below) = linked.strip_prefix(&mount.source) else { continue };
+                let cover = Mount { target: mount.target.join(below), ..Mount::shown(linked) };
+                assert!(mounts[at..].contains(&cover), "{mount:?}");
+            }
+        }
     }
 
     #[test]

@@ -33,7 +33,8 @@ const BEFORE_FIRST_START: [Entry; 10] = [
 ];
 
 /// The entries of `runtime/images`.
-const IMAGE_STORE: [&str; 6] = ["blobs", "downloads", "index.json", "layers", "lock", "tmp"];
+const IMAGE_STORE: [&str; 7] =
+    ["blobs", "downloads", "index.json", "layers", "linked", "lock", "tmp"];
 
 /// Creates the data directory `path` if it is missing, marks it, and returns its lock. A directory that is
 /// refused stays as it is.

@@ -54,7 +54,11 @@ const USES: [(&str, Paths); 7] = [
 fn images(cluster: &LocalCluster) -> Vec<PathBuf> {
     let own = data_dir::images_path(&cluster.data_dir);
     let shared = own.with_file_name(container_runtime::image::shared::LINK).canonicalize();
-    [own.with_file_name(crate::image::BUILDER), own].into_iter().chain(shared).collect()
+    let builder = own.with_file_name(crate::image::BUILDER);
+    let Ok(shared) = shared else { return vec![builder, own] };
+    // The shared store has the same files.
+    let links = own.join(container_runtime::image::links::DIRECTORY);
+    children(own).filter(|path| *path != links).chain([builder, shared]).collect()
 }
 
 fn entries(cluster: &LocalCluster, wanted: &[Entry]) -> Vec<PathBuf> {

@@ -6,7 +6,7 @@ use super::plan::numbers;
 use super::report::Release;
 
 /// A version, and what is lost by going back to any before it.
-const LIMITS: [(&str, &str); 12] = [
+const LIMITS: [(&str, &str); 13] = [
     ("0.2.0", "updates of objects over 1 KiB since the upgrade cannot be undone; deletions can"),
     ("0.2.0", "backups lack the files of volumes that a pathPattern has put on another disk"),
     (
@@ -34,6 +34,10 @@ const LIMITS: [(&str, &str); 12] = [
         "k3s's Traefik has the ports 80 and 443 alone, without Gateways, --acme and nginx's annotations, guards included",
     ),
     ("0.3.0", "routes that another controller's guard has closed are served without it"),
+    (
+        "0.4.0",
+        "images that clusters have had since the upgrade stay in the user's store after a prune",
+    ),
 ];
 
 /// The note for hosts that move between the `earlier` releases and `later`. `None` if going back loses nothing.

@@ -66,13 +66,14 @@ fn check_process_limit(options: &Settings) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Joins the user's store of images. A cluster also runs without it.
+/// Joins the user's store of images, and links the cluster's images into its directory. A cluster also runs without it.
 fn share_images(options: &Settings, data_dir: &DataDir, place: Option<&std::path::Path>) {
     let is_built_in = options.containers.kind(options.runtime) != RuntimeKind::Cri;
     if is_built_in && !options.is_simulated() && !inside::is_inside() {
         let images = local::data_dir::images_path(data_dir.path());
-        if let Err(error) = container_runtime::image::Store::open_sharing(&images, place) {
-            tracing::warn!(%error, "images are not shared with other clusters");
+        let store = container_runtime::image::Store::open_sharing(&images, place);
+        if let Err(error) = store.and_then(|store| store.link_all()) {
+            tracing::warn!(%error, "the data directory may lack some of the cluster's images");
         }
     }
 }

@@ -9,7 +9,7 @@ use local::data_dir::runtime_path;
 
 use super::image_cache;
 
-/// Among the named clusters, none of which has such a name. It is no cache: an imported image exists nowhere else.
+/// Among the named clusters, none of which has such a name. It is no cache: running containers use its layers.
 const DIRECTORY: &str = ".images";
 
 /// Must be called outside of a user namespace, in which every user is root.
@@ -19,8 +19,8 @@ pub fn of_user() -> anyhow::Result<PathBuf> {
 
 /// As [`of_user`], for a cluster that may use it.
 ///
-/// A directory that only `--data-dir` reaches, or that has a file system of its own such as a container's volume, has
-/// to stay whole when it moves. A temporary one never moves.
+/// A directory that only `--data-dir` reaches leaves nothing elsewhere, unless it is a temporary one. No hard link leads
+/// to one that has a file system of its own, such as a container's volume.
 pub fn place_for(data_dir: &Path, is_temporary: bool) -> Option<PathBuf> {
     let (places, place) = (Places::of_user().ok()?, of_user().ok()?);
     let nearest = |path: &Path| path.ancestors().find_map(|path| path.metadata().ok());

@@ -108,10 +108,10 @@ impl Store {
         let mut known = HashMap::new();
         let mut of_image = |image: &ImageRecord| {
             let mut paths = HashSet::new();
+            for digest in image.blobs() {
+                paths.extend(self.blob_file(digest)?);
+            }
             for store in self.places() {
-                for digest in image.blobs() {
-                    paths.insert(store.blob_path(digest)?);
-                }
                 for chain_id in chain_of(image) {
                     paths.insert(store.layer_dir(&chain_id)?);
                 }
@@ -124,6 +124,9 @@ impl Store {
 
     /// The bytes of all that the store and the shared one behind it have.
     pub fn total_bytes(&self) -> u64 {
-        self.places().map(|store| usage(store.root())).sum()
+        let own = usage(self.root());
+        let Some(shared) = self.shared() else { return own };
+        let linked = usage(&self.root().join(super::links::DIRECTORY));
+        own.saturating_sub(linked) + usage(shared.root())
     }
 }

@@ -66,7 +66,10 @@ pub(super) fn register(store: &Store) -> Result<(), Error> {
     };
     let manifest = staging.add_document(&manifest, OCI_MANIFEST)?;
     let names = vec![HELLO_REFERENCE.to_owned()];
-    staging.commit(&[Staged { manifest, names, digests: vec![] }], &Naming::Import).map(|_| ())
+    staging.commit(&[Staged { manifest, names, digests: vec![] }], &Naming::Import)?;
+    // The shared store may have its layer unpacked, which the cluster then has to hold.
+    store.give_back(&[]);
+    Ok(())
 }
 
 fn write_layer(path: &Path) -> std::io::Result<()> {

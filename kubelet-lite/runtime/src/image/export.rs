@@ -66,15 +66,23 @@ impl Store {
         digests.into_iter().try_for_each(|digest| visit(&place(digest), self.open_blob(digest)?))
     }
 
-    /// Gives `visit` the files of a store that has the same images and needs no other, each with its path there. Such
-    /// a store unpacks layers on use. Returns the images that are left out because they are damaged.
+    /// The bytes of the blobs that [`Self::visit_copy`] gives for these images.
+    pub fn copy_bytes(&self, images: &[ImageRecord]) -> u64 {
+        let digests: BTreeSet<&String> = images.iter().flat_map(ImageRecord::blobs).collect();
+        digests.into_iter().map(|digest| self.open_blob(digest).map_or(0, |blob| blob.length)).sum()
+    }
+
+    /// Gives `visit` the files of a store that has these images and needs no other, each with its path there. Such a
+    /// store unpacks layers on use. Returns the images that are left out because they are damaged.
     pub fn visit_copy(
         &self,
+        images: &[ImageRecord],
         mut visit: impl FnMut(&str, Blob) -> io::Result<()>,
     ) -> Result<Vec<ImageRecord>, Error> {
         let (mut index, mut damaged) = (self.read_index()?, Vec::new());
         let (mut written, mut broken) = (BTreeSet::new(), BTreeSet::new());
-        for image in std::mem::take(&mut index.images) {
+        index.images.clear();
+        for image in images {
             for digest in image.blobs() {
                 if written.contains(digest) || broken.contains(digest) {
                     continue;
@@ -89,7 +97,7 @@ impl Store {
                 written.insert(digest.clone());
             }
             let is_whole = image.blobs().all(|digest| written.contains(digest));
-            if is_whole { &mut index.images } else { &mut damaged }.push(image);
+            if is_whole { &mut index.images } else { &mut damaged }.push(image.clone());
         }
         let text = serde_json::to_vec_pretty(&index).expect("records always encode");
         visit("index.json", Blob::of_bytes(text)).map_err(Error::io("copy", "index.json"))?;

@@ -33,12 +33,20 @@ pub struct ImageRecord {
     /// True if the user has imported it, which opens it to all pods and keeps it from being collected.
     #[serde(default)]
     pub is_imported: bool,
+    /// False if 0.3.0 or an earlier release has stored it, whose clusters have no [links](super::links) to it.
+    #[serde(default)]
+    pub(super) is_linked: bool,
 }
 
 impl ImageRecord {
     /// True for a build whose tags have moved to later ones, and that nobody has asked for by its digest.
     pub fn is_replaced(&self) -> bool {
         self.is_replaceable && self.references.is_empty()
+    }
+
+    /// True if a shared store may have the only copy, although no cluster has links to it.
+    pub(super) fn is_unlinked_import(&self) -> bool {
+        self.is_imported && !self.is_linked
     }
 
     /// The digest of its manifest.
@@ -129,6 +137,7 @@ impl ImageIndex {
                     is_replaceable: old.is_replaceable && record.is_replaceable,
                     is_pulled: old.is_pulled && record.is_pulled,
                     is_imported: old.is_imported || record.is_imported,
+                    is_linked: old.is_linked && record.is_linked,
                     ..record
                 }
             }

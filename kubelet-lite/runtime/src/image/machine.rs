@@ -39,7 +39,7 @@ pub enum Request {
     Pull(Pull),
     /// For the user's logins that fit an image.
     Logins { image: String },
-    /// Tells that the cluster has removed the images with these ids.
+    /// Tells that the cluster's images have changed, and that it has removed those with these ids.
     GiveBack { ids: Vec<String> },
 }
 

@@ -12,6 +12,7 @@
 //! layers/<hex>/census    the entries and bytes that `fs` had then
 //! layers/<hex>/replaced  a damaged `fs`, until no container uses the layer
 //! layers/<hex>/users/    one empty file per root file system that is mounted over it
+//! linked/                a cluster's hard links to the shared store
 //! downloads/<hex>        a blob of a pull that is not complete, by repository and digest; `.part` while fetched
 //! downloads/<hex>.turn   held by the one pull of an image that goes ahead
 //! tmp/<pid>.r<random>/   other content that is not complete; locked by its process
@@ -38,10 +39,13 @@ mod index;
 mod layer;
 mod lenient;
 mod limits;
+pub mod links;
 pub mod machine;
+mod merge;
 mod naming;
 mod platform;
 mod pull;
+mod register;
 mod registry;
 mod settings;
 pub mod shared;
@@ -63,8 +67,10 @@ pub use digest::{of_bytes as digest_of, of_file as digest_of_file};
 pub use error::Error;
 pub use index::ImageRecord;
 pub use layer::{decompress, unpack as unpack_layer};
+pub use merge::Merge;
 pub use naming::{Push, is_short_for, is_this_machine, local_port};
 pub use pull::{pull, pull_for_node};
+pub use register::Registered;
 pub use registry::Credentials;
 pub use runtime_contract::{Reference, ReferenceError};
 pub use settings::{ContainerdConfig, Registries};

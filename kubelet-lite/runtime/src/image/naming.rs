@@ -195,6 +195,7 @@ mod tests {
             is_replaceable: true,
             is_pulled,
             is_imported: !is_pulled,
+            is_linked: true,
         }
     }
 

@@ -63,7 +63,11 @@ async fn fetch_and_name(
 ) -> Result<Vec<ImageRecord>, Error> {
     let how = Naming::Pull(reference.clone(), store.stamp(&reference.to_string())?);
     if let Some(pulled) = machine::pull(store, registries, reference, credentials).await? {
-        return store.adopt(vec![pulled.image.clone()], &how);
+        let named = store.adopt(vec![pulled.image.clone()], &how);
+        drop(pulled);
+        // The machine may have stopped waiting for a node that was paused.
+        store.give_back(&[]);
+        return named;
     }
     let credentials = credentials.clone().filter(|login| login.username != machine::KEPT_LOGIN);
     fetch(store.home(), registries, reference, credentials, &how).await?.name_in(store, &how)

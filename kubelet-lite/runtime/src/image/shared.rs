@@ -1,13 +1,12 @@
 //! The store that a user's clusters share, so that each layer is downloaded and unpacked once.
 //!
 //! ```text
-//! <cluster's store>/../shared-images   a link to it, or a directory that only this cluster's nodes share
-//! clusters/<hash>                      a link to the store of each cluster that relies on it
+//! <cluster's store>/../shared-images   a link to it, or a private directory that only this cluster's nodes share
 //! ```
 //!
 //! It has the content, and each cluster's own index says which of it that cluster may run. Its own index tells which
-//! repository has delivered a blob, and the order in which images go once no cluster has them. An image that a cluster
-//! removes goes at once. Those of a deleted cluster stay for the next one, within a limit.
+//! repository has delivered a blob, and the order in which images go once no cluster has [links](super::links) to them.
+//! An image that a cluster removes goes at once. Those of a deleted cluster stay for the next one, within a limit.
 
 use std::collections::HashSet;
 use std::fs;
@@ -18,15 +17,15 @@ use base::file;
 
 use super::digest::{hex_of, of_bytes};
 use super::error::Error;
-use super::index::{ImageIndex, ImageRecord};
-use super::store::{Lock, Role, Store, chain_of, children, remove_file};
+use super::index::ImageRecord;
+use super::register::CLUSTERS;
+use super::store::{Role, Store, chain_of, children, remove_file};
 use super::{cache, damage, machine};
 
 /// Beside a cluster's store.
 pub const LINK: &str = "shared-images";
 /// Names the shared store for a node in namespaces of its own. An isolated node cannot write there.
 pub const VARIABLE: &str = "CORACLE_SHARED_IMAGES";
-const CLUSTERS: &str = "clusters";
 
 /// The shared store behind the cluster's store at `root`, if there is one.
 pub(super) fn behind(root: &Path) -> Option<Store> {
@@ -37,17 +36,11 @@ pub(super) fn behind(root: &Path) -> Option<Store> {
     }
 }
 
-/// A cluster's store, or one that a restore has set aside, with the images that it has.
-pub(super) struct Cluster {
-    pub store: Store,
-    pub images: Vec<ImageRecord>,
-}
-
 /// An image of the shared store.
 pub struct SharedImage {
     pub image: ImageRecord,
-    /// The stores of the clusters that have it.
-    pub clusters: Vec<PathBuf>,
+    /// True if a cluster has it, or uses all of its layers.
+    pub is_used: bool,
 }
 
 /// The images without a cluster that are to go.
@@ -71,27 +64,40 @@ impl Store {
         Self::at(directory, Role::Shared)
     }
 
-    /// Opens a cluster's store, and tells its shared store of it. One that has none yet gets that of `place`.
+    /// Opens a cluster's store, and makes it a member of its shared store. One that has none yet gets that of `place`.
     pub fn open_sharing(root: &Path, place: Option<&Path>) -> Result<Self, Error> {
-        let (store, link) = (Self::open(root)?, root.with_file_name(LINK));
-        let linked = match (&store.shared, place) {
-            (Some(_), _) => store.register(),
-            (None, Some(place)) => {
-                let shared = Self::shared_within(place);
-                shared.lock().and_then(|_lock| {
-                    // One that is there leads nowhere, as after a copy to another host.
-                    remove_file(&link)?;
-                    symlink(shared.root(), &link).map_err(Error::io("create", &link))?;
-                    file::sync_directory(file::parent(&link)).map_err(Error::io("sync", &link))?;
-                    Self::open(root)?.register()
-                })
+        let store = Self::open(root)?;
+        let joined = match (store.store_of_user(), place) {
+            (Some(shared), _) => store.rejoin_or_leave(shared),
+            (None, Some(place)) if store.shared.is_none() => {
+                store.begin_sharing(&Self::shared_within(place))
             }
-            (None, None) => Ok(()),
+            (None, _) => Ok(()),
         };
-        if let Err(error) = linked {
+        if let Err(error) = joined {
             tracing::warn!(%error, "images are not shared with other clusters");
         }
         Self::open(root)
+    }
+
+    fn begin_sharing(&self, shared: &Self) -> Result<(), Error> {
+        let lock = shared.lock()?;
+        self.join(shared, &lock)?;
+        let link = self.root().with_file_name(LINK);
+        // One that is there leads nowhere, as after a copy to another host.
+        remove_file(&link)?;
+        symlink(shared.root(), &link).map_err(Error::io("create", &link))?;
+        file::sync_directory(file::parent(&link)).map_err(Error::io("sync", &link))
+    }
+
+    /// A cluster that has moved to another file system cannot hold the shared layers, so it must not use them.
+    fn rejoin_or_leave(&self, shared: &Self) -> Result<(), Error> {
+        let joined = shared.lock().and_then(|lock| self.join(shared, &lock));
+        if joined.as_ref().is_err_and(|error| !error.is_disk_full()) {
+            self.copy_from(shared)?;
+            remove_file(&self.root().with_file_name(LINK))?;
+        }
+        joined
     }
 
     /// As [`Self::open`], for the process that pulls for isolated nodes. It writes only where they cannot, so a cluster
@@ -102,8 +108,7 @@ impl Store {
             remove_file(&own)?;
             crate::private::create_directory(&own).map_err(Error::io("create", own))?;
         }
-        let store = Self::open(root)?;
-        store.register().map(|()| store)
+        Self::open(root)
     }
 
     /// The shared store behind a cluster's.
@@ -115,97 +120,40 @@ impl Store {
         self.root()
     }
 
-    /// Keeps the shared store from removing what this one has. Idempotent.
-    pub(super) fn register(&self) -> Result<(), Error> {
-        // The path of a node's store means nothing outside of the node. Its machine has registered the cluster.
-        let Some(shared) = self.shared().filter(|_| !network::isolation::is_inside()) else {
-            return Ok(());
-        };
-        let own = self.root().canonicalize().map_err(Error::io("open", self.root()))?;
-        let (directory, link) = (shared.root().join(CLUSTERS), shared.link_to(&own));
-        if link.is_symlink() {
-            return Ok(());
-        }
-        let created = crate::private::create_directory(&directory)
-            .and_then(|()| symlink(own, &link))
-            .and_then(|()| {
-                [&directory, shared.root()].map(file::sync_directory).into_iter().collect()
-            });
-        match created {
-            Err(_) if link.is_symlink() => Ok(()), // Another process was first.
-            created => created.map_err(Error::io("create", link)),
-        }
+    /// The shared store behind a cluster's, if it lies outside of the data directory and this process may write there.
+    pub(super) fn store_of_user(&self) -> Option<&Self> {
+        self.shared().filter(|shared| shared.role == Role::Shared && !shared.is_private())
     }
 
-    fn link_to(&self, cluster: &Path) -> PathBuf {
-        self.root().join(CLUSTERS).join(short_hash(cluster.as_os_str().as_encoded_bytes()))
-    }
-
-    /// Tells this shared store that the cluster with the store at `root` is about to be deleted.
-    pub fn forget(&self, root: &Path) -> Result<(), Error> {
-        let root = file::optional(root.canonicalize()).map_err(Error::io("open", root))?;
-        root.map_or(Ok(()), |root| remove_file(&self.link_to(&root)))
-    }
-
-    /// A cluster that has vanished may only have moved, and tells so at its next start. Until then any imported image
-    /// may be one of its own, so these stay even when later builds have taken their tags.
-    fn forget_vanished(&self, index: &mut ImageIndex, lock: &Lock) -> Result<(), Error> {
-        for link in children(&self.root().join(CLUSTERS))? {
-            let root = file::optional(fs::read_link(&link)).map_err(Error::io("read", &link))?;
-            if !root.map_or(Ok(true), |root| is_there(&root))? {
-                index.images.iter_mut().for_each(|one| one.is_replaceable &= !one.is_imported);
-                self.write_index(index, lock)?;
-                remove_file(&link)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// The clusters that rely on this shared store. It fails if one cannot be read, so that nothing of that one goes.
-    pub(super) fn clusters(&self) -> Result<Vec<Cluster>, Error> {
-        let mut clusters = Vec::new();
-        for link in children(&self.root().join(CLUSTERS))? {
-            let root = file::optional(fs::read_link(&link)).map_err(Error::io("read", &link))?;
-            let Some(root) = root else { continue };
-            let Some(data_dir) = root.ancestors().nth(2) else { continue };
-            if !is_there(&root)? {
-                continue;
-            }
-            // A restore keeps what it has replaced in a directory of the same layout.
-            let within = root.strip_prefix(data_dir).unwrap_or(&root);
-            let aside = children(data_dir)?.into_iter().map(|entry| entry.join(within));
-            for root in aside.filter(|path| path.is_dir()).chain([root.clone()]) {
-                let store = Self::at(root, Role::Cluster);
-                clusters.push(Cluster { images: store.read_index()?.images, store });
-            }
-        }
-        Ok(clusters)
+    /// True for a shared store that lies in the directory of its only cluster.
+    pub(super) fn is_private(&self) -> bool {
+        self.root().ends_with(LINK)
     }
 
     /// The images of this shared store, the most recently fetched one last.
     pub fn shared_images(&self) -> Result<Vec<SharedImage>, Error> {
-        let clusters = self.clusters()?;
-        let with_clusters = |image: ImageRecord| {
-            let has = |cluster: &&Cluster| cluster.images.iter().any(|own| own.id == image.id);
-            let clusters = clusters.iter().filter(has).map(|one| one.store.root().to_owned());
-            SharedImage { clusters: clusters.collect(), image }
-        };
-        Ok(self.read_index()?.images.into_iter().map(with_clusters).collect())
+        // A pull or an import holds its image until its cluster has it, so the holds are read first.
+        let mut all = Vec::new();
+        for image in self.read_index()?.images {
+            all.push(SharedImage { is_used: self.is_held(&image)?, image });
+        }
+        let clusters = self.unlinked_clusters()?;
+        let has_vanished = !self.vanished_clusters()?.is_empty();
+        for SharedImage { image, is_used } in &mut all {
+            let mut of_clusters = clusters.iter().flat_map(|cluster| &cluster.images);
+            *is_used |= of_clusters.any(|own| own.id == image.id);
+            *is_used |= has_vanished && image.is_unlinked_import();
+        }
+        Ok(all)
     }
 
     /// Removes images that no cluster has from this shared store, and returns them.
     pub fn trim(&self, unwanted: Unwanted<'_>) -> Result<Vec<ImageRecord>, Error> {
         let lock = self.lock()?;
         let mut index = self.read_index()?;
-        self.forget_vanished(&mut index, &lock)?;
-        // A pull or an import holds its image until its cluster has it, so the holds are read first.
-        let mut held = HashSet::new();
-        for image in &index.images {
-            held.extend(self.is_held(image)?.then(|| image.id.clone()));
-        }
+        self.forget_vanished(&index)?;
         let all = self.shared_images()?;
-        let is_used = |one: &&SharedImage| !one.clusters.is_empty() || held.contains(&one.image.id);
-        let (used, mut unused): (Vec<_>, Vec<_>) = all.iter().partition(is_used);
+        let (used, mut unused): (Vec<_>, Vec<_>) = all.iter().partition(|entry| entry.is_used);
         unused.retain(|SharedImage { image, .. }| match unwanted {
             Unwanted::These(ids) => !ids.contains(&image.id) && !image.is_replaced(),
             Unwanted::All => false,
@@ -248,18 +196,21 @@ impl Store {
         Ok(bytes)
     }
 
-    /// Frees the room of images that this cluster has removed, unless another has them. The removal has succeeded
-    /// either way.
+    /// After a change of this cluster's images: updates its links, and frees the room of those with `removed_ids`, unless
+    /// another cluster has them. The caller must not have this store's lock.
+    pub fn report_change(&self, removed_ids: Vec<String>) -> Result<(), Error> {
+        if self.shared().is_some_and(|shared| shared.role == Role::ReadOnly) {
+            return machine::give_back(removed_ids);
+        }
+        self.update_links()?;
+        let Some(shared) = self.shared() else { return Ok(()) };
+        shared.trim(Unwanted::These(&removed_ids)).map(drop)
+    }
+
+    /// As [`Self::report_change`], for a change that has succeeded either way.
     pub(super) fn give_back(&self, removed: &[ImageRecord]) {
-        let ids = Vec::from_iter(removed.iter().map(|image| image.id.clone()));
-        let freed = match self.shared() {
-            Some(shared) if shared.role == Role::Shared => {
-                shared.trim(Unwanted::These(&ids)).map(drop)
-            }
-            Some(_) if !ids.is_empty() => machine::give_back(ids),
-            Some(_) | None => Ok(()),
-        };
-        if let Err(error) = freed {
+        let ids = removed.iter().map(|image| image.id.clone()).collect();
+        if let Err(error) = self.report_change(ids) {
             tracing::warn!(%error, "unused images stay in the shared store");
         }
     }
@@ -271,7 +222,7 @@ impl Store {
         }
         self.trim(Unwanted::These(&[]))?;
         let _lock = self.lock()?;
-        let mut is_empty = self.read_index()?.images.is_empty();
+        let mut is_empty = self.read_index()?.images.is_empty() && !self.has_members();
         for name in [CLUSTERS, "layers", "tmp"] {
             is_empty &= children(&self.root().join(name))?.is_empty();
         }
@@ -284,11 +235,6 @@ impl Store {
     }
 }
 
-/// True if the cluster that has had its store at `root` is still in that place.
-fn is_there(root: &Path) -> Result<bool, Error> {
-    file::parent(root).try_exists().map_err(Error::io("open", root))
-}
-
 /// The number of leading sizes that fit into `room`.
 fn fitting(sizes: &[u64], room: u64) -> usize {
     let mut sum = 0_u64;
@@ -299,7 +245,7 @@ fn fitting(sizes: &[u64], room: u64) -> usize {
     sizes.iter().take_while(fits).count()
 }
 
-fn short_hash(bytes: &[u8]) -> String {
+pub(super) fn short_hash(bytes: &[u8]) -> String {
     hex_of(&of_bytes(bytes)).expect("it is a digest")[..16].to_owned()
 }
 

@@ -70,10 +70,13 @@ impl Delivery {
     /// Names the images in a cluster's store, unless that is where they were installed.
     pub(super) fn name_in(self, store: &Store, how: &Naming) -> Result<Vec<ImageRecord>, Error> {
         let Self { images, staging } = self;
-        if staging.store.role == Role::Cluster {
-            return Ok(images);
-        }
-        let named = store.register().and_then(|()| store.adopt(images, how));
+        let named = if staging.store.role == Role::Cluster {
+            Ok(images)
+        } else {
+            // An image gets no name unless its links fit on the disk. Until it has one, another process may remove them.
+            let adopted = store.link(&images).and_then(|()| store.adopt(images, how));
+            adopted.and_then(|named| store.link(&named).map(|()| named))
+        };
         drop(staging);
         store.give_back(&[]); // The builds that these have replaced.
         named
@@ -382,6 +385,7 @@ impl Staging {
             is_replaceable: !image.names.is_empty(),
             is_pulled: self.source.is_some(),
             is_imported: self.source.is_none(),
+            is_linked: true,
         })
     }
 }

@@ -31,6 +31,8 @@ pub struct Store {
     root: Arc<PathBuf>,
     pub(super) role: Role,
     pub(super) shared: Option<Arc<Self>>,
+    /// A cluster's [links](super::links) to the blobs of the shared store.
+    pub(super) linked: Option<Arc<Self>>,
     pub(super) counted: Arc<Counted>,
     /// The isolated node whose containers this value speaks for.
     node: Option<Arc<str>>,
@@ -51,11 +53,23 @@ impl Store {
         let root = root.into();
         crate::private::create_directory(&root).map_err(Error::io("create", &root))?;
         let shared = super::shared::behind(&root).map(Arc::new);
-        Ok(Self { shared, ..Self::at(root, Role::Cluster) })
+        Ok(Self::for_cluster(root, shared))
+    }
+
+    pub(super) fn for_cluster(root: PathBuf, shared: Option<Arc<Self>>) -> Self {
+        let linked = Some(Arc::new(super::links::within(&root, shared.as_deref())));
+        Self { shared, linked, ..Self::at(root, Role::Cluster) }
     }
 
     pub(super) fn at(root: PathBuf, role: Role) -> Self {
-        Self { root: Arc::new(root), role, shared: None, counted: Arc::default(), node: None }
+        Self {
+            root: Arc::new(root),
+            role,
+            shared: None,
+            linked: None,
+            counted: Arc::default(),
+            node: None,
+        }
     }
 
     /// The store into which new content goes.
@@ -65,7 +79,7 @@ impl Store {
 
     /// The stores in which content is looked for, in this order.
     pub(super) fn places(&self) -> impl Iterator<Item = &Self> {
-        std::iter::once(self).chain(self.shared.as_deref())
+        std::iter::once(self).chain(self.linked.as_deref()).chain(self.shared.as_deref())
     }
 
     /// The store as one of several nodes uses it, each with a runtime of its own.
@@ -163,6 +177,7 @@ impl Store {
         }
         self.write_index(&index, &lock)?;
         self.sweep(&index, &lock)?;
+        drop(lock);
         self.give_back(std::slice::from_ref(&removed));
         Ok(removed)
     }

@@ -26,7 +26,7 @@ impl Store {
 
     /// Also removes abandoned downloads, and temporary files of dead processes.
     pub(super) fn sweep(&self, index: &ImageIndex, _lock: &Lock) -> Result<(), Error> {
-        self.release_where(|user| self.is_abandoned(user))?;
+        self.release_abandoned()?;
         for staging in children(&self.root().join("tmp"))? {
             if !Staging::is_alive(&staging) {
                 let removed = file::optional(fs::remove_dir_all(&staging));
@@ -38,7 +38,8 @@ impl Store {
                 remove_file(&download)?;
             }
         }
-        let clusters = if self.role == Role::Shared { self.clusters()? } else { Vec::new() };
+        let clusters =
+            if self.role == Role::Shared { self.unlinked_clusters()? } else { Vec::new() };
         let of_clusters = clusters.iter().flat_map(|cluster| &cluster.images);
         let (blobs, layers) = content(index.images.iter().chain(of_clusters))?;
         for blob in children(&self.root().join("blobs/sha256"))? {

@@ -44,6 +44,14 @@ impl Store {
         self.write_index(&index, &lock)
     }
 
+    /// The images that one of `names` stands for. Texts that are no names of images are skipped.
+    pub fn list_named(&self, names: &BTreeSet<String>) -> Result<Vec<ImageRecord>, Error> {
+        let queries: Vec<Query> = names.iter().filter_map(|name| Query::parse(name).ok()).collect();
+        let mut images = self.list()?;
+        images.retain(|image| queries.iter().any(|query| query.matches(image)));
+        Ok(images)
+    }
+
     /// Removes those of `candidates` that no container holds and none of `used` names, and returns them.
     ///
     /// List the candidates before the names: one that has been imported, tagged or pinned since then stays.
@@ -68,6 +76,7 @@ impl Store {
             self.write_index(&index, &lock)?;
         }
         self.sweep(&index, &lock)?;
+        drop(lock);
         self.give_back(&removed);
         Ok(removed)
     }
