@@ -217,3 +217,33 @@ fn an_isolated_node_pulls_with_a_helpers_login_and_never_gets_it() {
     BufReader::new(machine).read_line(&mut answer).expect("an answer");
     assert!(answer.contains("docker-credential-own") && !answer.contains("hidden"), "{answer}");
 }
+
+#[test]
+fn a_backup_has_the_builds_of_workloads_and_its_restore_loses_no_other_image() {
+    let shell = developer("");
+    let import = |name: &str| {
+        let config = json!({"Entrypoint": [name]});
+        let files = [Content { path: "name", mode: 0o644, bytes: name.as_bytes() }];
+        write_oci(&shell.home().join("other.tar"), name, &config, &files).expect("writable");
+        shell.ok("coracle image import other.tar");
+    };
+    edit(&shell, "echo saved; sleep 999");
+    shell.ok(
+        "coracle image import app.tar; kubectl create deployment app --image app:dev --replicas 0",
+    );
+    import("unused:1");
+    shell.ok("coracle backup saved.tar.gz; coracle restore saved.tar.gz --data-dir copy");
+    let copied = shell.ok("coracle image ls --data-dir copy");
+    assert!(copied.contains("app:dev") && !copied.contains("unused:1"), "{copied}");
+
+    edit(&shell, "echo later; sleep 999");
+    shell.ok("coracle image import app.tar --cluster dev");
+    for (flags, expected) in [("saved.tar.gz --force", "saved"), ("--undo", "later")] {
+        shell.ok(&format!(
+            "coracle down --cluster dev --now; coracle restore {flags} --cluster dev; coracle start dev"
+        ));
+        assert!(shell.ok("coracle image ls").contains("unused:1"), "{flags}");
+        shell.ok(&format!("kubectl run {expected} --image app:dev"));
+        await_log(&shell, expected, expected);
+    }
+}

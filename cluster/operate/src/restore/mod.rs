@@ -7,6 +7,7 @@ mod copy;
 mod exchange;
 mod former_pods;
 mod identity;
+mod images;
 mod lost_nodes;
 mod lost_volumes;
 mod named_disks;

@@ -14,8 +14,8 @@ use local::{files, process};
 
 use super::exchange::{self, Cause, Entries, Move};
 use super::named_disks::NamedDisks;
-use super::registry;
 use super::target::{require_movable, volume_disk, volume_names};
+use super::{images, registry};
 use crate::backup::manifest::{DATA, Manifest};
 use crate::backup::{Unpacked, pull_records};
 
@@ -131,6 +131,7 @@ impl Staging {
         // Otherwise the former data would lie in two places.
         exchange::repair(&self.data_dir)?;
         registry::settle(&self.path, &self.data_dir)?;
+        let _merge = images::settle(&self.entry(""), &self.data_dir)?;
         let roster = self.entry(Entry::Roster.name());
         if !roster.exists() && !self.outdates_nodes() && !further_members(&self.data_dir).is_empty()
         {
@@ -167,12 +168,14 @@ impl Staging {
             ![FORMAT, data_dir::LOCK, STAGING, Entry::Runtime.name()].contains(&&**name)
         });
         let records = pull_records::place(&self.entry(""));
+        let merges_images = images::are_merged(&self.entry(""), &self.data_dir);
         if self.entry(&records).exists() {
             names.retain(|name| name != Entry::Kubelet.name());
-            names.push(records);
+            names.extend((!merges_images).then_some(records));
         }
         names.extend([STORE, SERVER].map(str::to_owned));
-        names.extend(self.entry(IMAGES).exists().then(|| IMAGES.to_owned()));
+        let exchanged = if merges_images { images::INDEX } else { IMAGES };
+        names.extend(self.entry(IMAGES).exists().then(|| exchanged.to_owned()));
         names.push(Entry::Identity.name().to_owned());
         if self.outdates_nodes() {
             names.extend([Entry::Roster, Entry::Nodes].map(|entry| entry.name().to_owned()));

@@ -13,6 +13,7 @@ use settings::Record;
 use settings::cluster::volume_disks::Applicant;
 
 use super::exchange::{self, Cause, Entries, Journal};
+use super::images;
 use super::replacement::{Replacement, keys_of};
 use super::staging::{SHARED, further_members};
 use super::target::{is_occupied, volume_disk};
@@ -97,6 +98,11 @@ impl<'a> Undo<'a> {
             return exchange::repair(self.data_dir);
         }
         ensure!(self.directory().exists(), "{} has been put back meanwhile", self.journal.name);
+        let mut names = self.journal.entries.iter().flat_map(Entries::names);
+        let has_merged = names.any(|name| name == images::INDEX)
+            && self.directory().join(images::INDEX).exists();
+        let merge = || images::merge(&self.directory(), self.data_dir);
+        let _merge = has_merged.then(merge).transpose()?;
         self.journal.undo(self.data_dir)
     }
 
@@ -118,7 +124,8 @@ impl<'a> Undo<'a> {
     }
 
     fn moves_files_of_pods(&self) -> bool {
-        let is_used = |name: &String| name == IMAGES || Path::new(name).starts_with(VOLUMES);
+        let is_used =
+            |name: &String| [IMAGES, VOLUMES].iter().any(|tree| Path::new(name).starts_with(tree));
         let mut all = self.journal.entries.iter();
         all.any(|entries| entries.disk.is_some() || entries.names().any(is_used))
     }
