@@ -55,6 +55,11 @@ impl Layout {
         self.root.join("device-plugins")
     }
 
+    /// Has an empty file for each sandbox that a backup has paused.
+    pub fn pause_note(&self) -> PathBuf {
+        self.root.join("paused")
+    }
+
     pub fn pods(&self) -> PathBuf {
         self.root.join("pods")
     }

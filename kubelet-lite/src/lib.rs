@@ -16,6 +16,7 @@ pub mod lifecycle;
 pub mod logs;
 pub mod metrics;
 pub mod node;
+mod pause;
 mod plugin;
 pub mod pod;
 pub mod probe;

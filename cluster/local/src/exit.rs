@@ -11,8 +11,6 @@ pub(crate) const CAUSE_VARIABLE: &str = "CORACLE_EXIT_WITH_CAUSE";
 /// [`crate::process::output_with_cause`] is only for children of the same binary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// Only `--allow-incomplete` would save the backup.
-    IncompleteBackup = 10,
     /// No quorum of the store has confirmed a request.
     NoQuorum = 11,
 }
@@ -23,7 +21,7 @@ impl Cause {
     }
 
     pub(crate) fn from_code(code: i32) -> Option<Self> {
-        [Self::IncompleteBackup, Self::NoQuorum].into_iter().find(|cause| *cause as i32 == code)
+        Some(Self::NoQuorum).filter(|cause| *cause as i32 == code)
     }
 
     /// The code with which this process exits: 1, unless its parent has asked for the cause.

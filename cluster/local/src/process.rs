@@ -267,7 +267,7 @@ mod tests {
             command.arg("-c").arg(format!("echo 'error: no leader' >&2; exit {code}"));
             command
         };
-        for cause in [None, Some(Cause::IncompleteBackup), Some(Cause::NoQuorum)] {
+        for cause in [None, Some(Cause::NoQuorum)] {
             let code = cause.map_or(1, |cause| cause as u8).to_string();
             let if_asked = format!("${{{CAUSE_VARIABLE}:+{code}}}");
             let error = output_with_cause(&mut child(&if_asked)).expect_err("it fails");

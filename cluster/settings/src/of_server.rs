@@ -122,9 +122,10 @@ pub struct BackupSchedule {
     /// Number of scheduled backups to keep [default: 5]
     #[arg(long, value_name = "N", requires = "backup_schedule")]
     pub backup_keep: Option<NonZeroUsize>,
-    /// Include the persistent volumes of the class `standard`, from every node, in the scheduled backups
+    /// Include the local and hostPath volumes of every node in the scheduled backups [default: true]
     #[arg(long, requires = "backup_schedule")]
-    pub backup_volumes: bool,
+    #[arg(value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub backup_volumes: Option<bool>,
     /// Encrypt the scheduled backups for this public key of age; may be repeated
     #[arg(long, value_name = "KEY", requires = "backup_schedule")]
     pub backup_recipient: Vec<String>,

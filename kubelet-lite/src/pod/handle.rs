@@ -2,6 +2,7 @@
 //!
 //! The handle of a quiet hollow pod is [packed](Handle::pack). Readers get the same pod either way.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
@@ -18,6 +19,8 @@ pub struct Handle {
     wake: Notify,
     updated: Notify,
     pub(crate) probes: ProbeCounts,
+    /// Counts the beginnings and ends of pauses, so it is odd during one.
+    pauses: AtomicU32,
 }
 
 struct Slot {
@@ -100,6 +103,7 @@ impl Handle {
             wake: Notify::new(),
             updated: Notify::new(),
             probes: ProbeCounts::default(),
+            pauses: AtomicU32::new(0),
         }
     }
 
@@ -157,6 +161,16 @@ impl Handle {
         drop(slot);
         self.wake();
         self.updated.notify_waiters();
+    }
+
+    /// Notes that a backup pauses the pod, or has resumed it.
+    pub(crate) fn toggle_pause(&self) {
+        self.pauses.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// `None` during a pause. Otherwise a number that is the same until the next one.
+    pub(crate) fn run_between_pauses(&self) -> Option<u32> {
+        Some(self.pauses.load(Ordering::SeqCst)).filter(|count| count.is_multiple_of(2))
     }
 
     /// Makes the pod stop and fail.

@@ -134,7 +134,8 @@ fn seconds(given: Option<i64>, default: i64) -> Duration {
 }
 
 impl Prober {
-    /// Probes until it is aborted, or a hollow container until its first verdict. An attempt that could not be made does not count.
+    /// Probes until it is aborted, or a hollow container until its first verdict. An attempt that could not be made does not
+    /// count, nor does a failure that a backup's pause may have caused.
     async fn run(mut self) {
         let delay = seconds(self.probe.initial_delay_seconds, 0);
         let age = self.shared.now().saturating_sub(self.started_at);
@@ -149,6 +150,7 @@ impl Prober {
         let mut streak = Streak::new(&self.probe);
         loop {
             ticks.tick().await;
+            let Some(run) = self.handle.run_between_pauses() else { continue };
             if self.handle.pod().spec.host_network {
                 self.target.ip = self.shared.config.address().to_string();
             }
@@ -158,6 +160,9 @@ impl Prober {
                 .provider
                 .probe(&self.shared, &self.target, &self.probe.handler, timeout)
                 .await;
+            if outcome != Outcome::Success && self.handle.run_between_pauses() != Some(run) {
+                continue;
+            }
             self.handle.probes.record(&self.name, self.kind, &outcome, begun.elapsed());
             let good = match outcome {
                 Outcome::Success => true,

@@ -1,4 +1,4 @@
-//! `/localVolumes/NAME/…`: the data of this node's provisioned volumes, for backups and restores.
+//! `/localVolumes/NAME/…`: the data of this node's local and `hostPath` volumes, for backups and restores.
 //!
 //! All routes take POST. The apiserver's proxy passes a GET on for the right to read nodes' statistics, which must
 //! not open volumes.
@@ -10,6 +10,7 @@ use axum::body::{Body, BodyDataStream};
 use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
+use client::light::Volume;
 use futures::StreamExt;
 use futures::stream::Fuse;
 use local_volumes::{Deed, Location};
@@ -20,10 +21,13 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::{Nodes, Refusal};
 use crate::checkpoint::blocking;
 use crate::eviction::Signal;
+use crate::kubelet::NodeHandle;
 use crate::rest;
 use crate::volume::bin::Bin;
 use crate::volume::bin_space;
-use crate::volume::transfer::{self, Archive, Content, Directory, Owner, VOLUME};
+use crate::volume::transfer::{
+    self, Archive, Content, Directory, HOST_PATH_PREFIX, Measurement, Method, Owner, VOLUME,
+};
 
 const PIECE_BYTES: usize = 256 << 10;
 /// A client that is silent for so long has gone, and would keep others from their turn.
@@ -31,8 +35,8 @@ const STALL_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
 /// The longest time for which the rest of a refused upload is read. After it the sender gets a broken connection
 /// instead of the reason.
 const DRAIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
-/// Each holds a thread, and a descriptor for each level of directories.
-static SAVES: Semaphore = Semaphore::const_new(4);
+/// Each holds a thread, and a descriptor for each level of directories. All servers may make their backups at once.
+static SAVES: Semaphore = Semaphore::const_new(8);
 /// Two restores of a volume would share their staging directory.
 static RESTORES: Semaphore = Semaphore::const_new(1);
 
@@ -54,20 +58,29 @@ async fn find(
     name: &str,
     access: Access,
 ) -> Result<Option<Directory>, Refusal> {
+    let node = nodes.addressed(headers)?;
+    let disks = node.disks.clone();
+    if let Some(name) = name.strip_prefix(HOST_PATH_PREFIX) {
+        let object = read_volume(node, name).await?;
+        let path = object.and_then(|object| disks.path_on_host(&object));
+        let path =
+            path.ok_or_else(|| refusal("this node has no such volume, or no pod that uses it"))?;
+        return Ok(Some(blocking(move || Directory::on_host(&path)).await));
+    }
     let volumes = volumes(nodes, headers)?;
     let plain = Directory::new(&volumes, name)
         .ok_or_else(|| refusal("that is no name of a provisioned volume"))?;
-    let node = nodes.addressed(headers)?;
-    let disks = node.disks.clone();
-    let path = format!("/api/v1/persistentvolumes/{}", name.split('_').next().unwrap_or_default());
-    let volume = match rest::get::<client::light::Volume>(&node.client, &path).await {
-        Ok(object) => Some(disks.volume(&object)),
-        // A node is forbidden to read a volume that does not exist.
-        Err(error) if matches!(rest::code(&error), Some(403 | 404)) => None,
-        Err(error) => return Err(failure(io::Error::other(error))),
-    };
+    let object = read_volume(node, name).await?;
+    let volume = object.as_ref().map(|object| disks.volume(object));
     let entry = volumes.join(name);
     let found = blocking(move || {
+        // A local-path-provisioner that the user runs has made it.
+        if let Some(volume) = volume.as_ref().filter(|volume| volume.deed().is_none())
+            && local_volumes::locate(&volumes, volume)? == Location::Unmanaged
+            && let Some(path) = object.and_then(|object| disks.path_on_host(&object))
+        {
+            return Ok(Some(Directory::on_host(&path)));
+        }
         if let Some(volume) = volume
             && let Some(deed) = volume.deed()
             && let Location::Missing(_) | Location::Unmanaged = disks.resolve(&volumes, &volume)?
@@ -81,6 +94,20 @@ async fn find(
         Ok(Some(deed.as_ref().map_or(plain, Directory::on_disk)))
     });
     found.await.map_err(failure)
+}
+
+/// The PersistentVolume with which `name` begins.
+async fn read_volume(node: &NodeHandle, name: &str) -> Result<Option<Volume>, Refusal> {
+    let name = name.split('_').next().unwrap_or_default();
+    if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte)) {
+        return Err(refusal("that is no name of a volume"));
+    }
+    match rest::get(&node.client, &format!("/api/v1/persistentvolumes/{name}")).await {
+        Ok(object) => Ok(Some(object)),
+        // A node is forbidden to read a volume that does not exist.
+        Err(error) if matches!(rest::code(&error), Some(403 | 404)) => Ok(None),
+        Err(error) => Err(failure(io::Error::other(error))),
+    }
 }
 
 fn no_directory() -> Refusal {
@@ -110,13 +137,34 @@ pub(super) async fn check(
     blocking(move || directory.content()).await.map(Json).map_err(failure)
 }
 
-pub(super) async fn save(
+pub(super) async fn measure(
     State(nodes): State<Nodes>,
     headers: HeaderMap,
     Path(name): Path<String>,
+) -> Result<Json<Measurement>, Refusal> {
+    let Some(directory) = find(&nodes, &headers, &name, Access::Read).await? else {
+        return Ok(Json(Measurement { content: Content::Missing, bytes: 0 }));
+    };
+    let node = nodes.addressed(&headers)?.clone();
+    blocking(move || transfer::measure(&node, &directory)).await.map(Json).map_err(failure)
+}
+
+/// Saves the volumes that `names` lists with commas, all as of one instant.
+pub(super) async fn save(
+    State(nodes): State<Nodes>,
+    headers: HeaderMap,
+    Path(names): Path<String>,
+    RawQuery(query): RawQuery,
 ) -> Result<Body, Refusal> {
-    let directory = find(&nodes, &headers, &name, Access::Read).await?.ok_or_else(no_directory)?;
-    stream(name, move |output| directory.save(output))
+    let mut directories = Vec::new();
+    for name in names.split(',') {
+        directories
+            .push(find(&nodes, &headers, name, Access::Read).await?.ok_or_else(no_directory)?);
+    }
+    let method =
+        if query.as_deref() == Some("copy=true") { Method::Copy } else { Method::CopyIfInUse };
+    let node = nodes.addressed(&headers)?.clone();
+    stream(names, move |output| transfer::save(&node, &directories, method, output))
 }
 
 pub(super) async fn save_from_bin(

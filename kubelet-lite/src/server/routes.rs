@@ -102,6 +102,7 @@ pub fn router(nodes: impl Into<LiveNodes>) -> Router {
         .route("/portForward/{namespace}/{pod}", port_forward.clone())
         .route("/portForward/{namespace}/{pod}/{uid}", port_forward)
         .route("/localVolumes/{name}/check", post(local_volumes::check))
+        .route("/localVolumes/{name}/measure", post(local_volumes::measure))
         .route("/localVolumes/{name}/save", post(local_volumes::save))
         .route("/localVolumes/{name}/saveFromBin", post(local_volumes::save_from_bin))
         .route("/localVolumes/{name}/restore", post(local_volumes::restore))

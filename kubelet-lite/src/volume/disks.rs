@@ -37,6 +37,11 @@ impl Disks {
         Volume::new(&object.metadata, &self.mounts.resolve(&named).path)
     }
 
+    /// The place of a `hostPath` or `local` volume whose path means what it says.
+    pub fn path_on_host(&self, object: &client::light::Volume) -> Option<PathBuf> {
+        Some(self.mounts.on_host(Path::new(object.path()?)))
+    }
+
     /// True in a copy of a cluster whose original may use that place.
     fn is_denied(&self, volumes: &Path, deed: &Deed) -> bool {
         self.confinement.as_ref().is_some_and(|copy| copy.is_shared(&deed.data()))

@@ -39,6 +39,15 @@ pub fn host(volume: &Value) -> Option<&str> {
         .filter(|_| matches!(provisioner, Some(PROVISIONER | OF_K3S)))
 }
 
+/// The node to whose name the affinity of a `hostPath` or `local` PersistentVolume ties it, whoever has made it.
+pub fn pinned_node(volume: &Value) -> Option<&str> {
+    let term =
+        volume.pointer("/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0")?;
+    let is_by_name =
+        text(term, "key") == "kubernetes.io/hostname" && text(term, "operator") == "In";
+    term.pointer("/values/0")?.as_str().filter(|_| is_by_name && home_of(volume).is_some())
+}
+
 /// The place of a bound volume's files, from the path that its object names and its annotation [`PATTERN_PATH`].
 pub fn home(named: &str, pattern_path: Option<&str>) -> PathBuf {
     match pattern_path {

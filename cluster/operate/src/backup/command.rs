@@ -9,6 +9,7 @@ use anyhow::ensure;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use kubelet_lite::volume::transfer::Room;
 use local::choice::{ClusterChoice, Intent};
 use local::files;
 use local::output::{self, OutputFlag};
@@ -16,12 +17,15 @@ use local::progress::Progress;
 use serde_json::json;
 
 use super::create::{Backup, Extras};
+use super::destination::room_in;
 use super::manifest::Manifest;
+use super::series::Series;
 use super::source::PIPE;
 use super::{Source, note, series};
 use crate::cluster::Cluster;
 use crate::encryption::{self, RecipientFlags, Recipients};
-use crate::repository::{Location, Repository, Writer};
+use crate::repository::{Location, Repository};
+use crate::volumes::Setbacks;
 
 #[derive(Debug, clap::Args)]
 // The subcommands work on backups, and would ignore a cluster.
@@ -98,45 +102,39 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
         Some(_) => arguments.choice.named_or_default()?.announce(),
         None => arguments.choice.existing(Intent::Save)?,
     };
-    if arguments.extras.volumes || arguments.extras.images {
+    if !arguments.extras.no_volumes || !arguments.extras.no_images {
         run_process::host::rootless::enter_for_files(&local::data_dir::runtime_path(
             &cluster.data_dir,
         ));
     }
     let (cluster, Arguments { location, keep, .. }) = (Cluster::new(cluster), arguments);
-    let begin = || Backup::begin(&cluster, arguments.extras);
     if !location.is_given() {
         let ending = recipients.map_or("", |_| ".age");
         let default = PathBuf::from(format!("coracle-{}.tar.gz{ending}", output::stamp()));
         let file = arguments.file.as_ref().unwrap_or(&default);
         check_file(file, recipients)?;
-        let backup = begin()?;
-        refuse_older(file, &backup.manifest)?;
-        to_file(&backup, file, recipients)?;
-        backup.note_omitted_volumes();
+        let backup = if file == Path::new(PIPE) {
+            // What a pipe has got cannot be taken back, so there is one attempt.
+            let backup = Backup::begin(&cluster, arguments.extras, &Setbacks::default())?;
+            compress(&backup, &mut std::io::stdout().lock(), recipients, None)?;
+            eprintln!("saved to standard output: {}", backup.manifest);
+            backup
+        } else {
+            Backup::attempt(&cluster, arguments.extras, &|backup| {
+                to_file(backup, file, recipients)
+            })?
+            .0
+        };
+        backup.report()?;
         note::saved(&cluster.local.data_dir);
         return Ok(());
     }
-    if let Some(interval) = arguments.every {
-        let writer = || {
-            let path = &cluster.local.data_dir;
-            local::data_dir::require(path)?;
-            Writer::from_directory(path, &cluster.last_record().ok().flatten().unwrap_or_default())
-        };
-        return series::repeat(
-            &cluster.local.data_dir,
-            location,
-            interval,
-            *keep,
-            recipients,
-            &writer,
-            &begin,
-        );
+    let series =
+        Series { cluster: &cluster, extras: arguments.extras, location, keep: *keep, recipients };
+    match arguments.every {
+        Some(interval) => series.repeat(interval),
+        None => series.add(),
     }
-    let repository = location.open()?;
-    let line = series::save(&repository, &begin()?, recipients)?;
-    note::saved(&cluster.local.data_dir);
-    series::prune(&repository, Some(line), *keep)
 }
 
 /// Keeps a restored copy, and a member that is behind, from overwriting a later state of the cluster. An encrypted
@@ -184,28 +182,38 @@ fn check_file(path: &Path, recipients: Option<&Recipients>) -> anyhow::Result<()
 }
 
 fn to_file(backup: &Backup, path: &Path, recipients: Option<&Recipients>) -> anyhow::Result<()> {
-    let compress = |output: &mut dyn Write| {
-        // Dropping it after a failure would append the checksum, and a pipe's reader would get a short backup that passes.
-        let mut gzip = std::mem::ManuallyDrop::new(GzEncoder::new(output, Compression::fast()));
-        backup.write(&mut *gzip)?;
-        gzip.try_finish()?;
-        anyhow::Ok(gzip.get_mut().flush()?)
-    };
-    let write = |output: &mut dyn Write| {
-        let Some(recipients) = recipients else { return compress(output) };
-        let mut encrypted = recipients.wrap(output)?;
-        compress(&mut encrypted)?;
-        Ok(encrypted.finish()?.flush()?)
-    };
-    if path == Path::new(PIPE) {
-        write(&mut std::io::stdout().lock())?;
-        eprintln!("saved to standard output: {}", backup.manifest);
-        return Ok(());
-    }
-    files::replace(path, files::PRIVATE, &mut |file| write(file))?;
+    refuse_older(path, &backup.manifest)?;
+    // The file that is there may have the last copy of a volume.
+    let is_taken = path.metadata().is_ok_and(|file| file.len() > 0);
+    let beside = base::file::with_ending(path, "incomplete");
+    let path = if is_taken && backup.has_unwanted_gaps() { &beside } else { path };
+    let room = room_in(files::parent(path), &backup.manifest.data_dir)?;
+    backup.require_room(&room)?;
+    files::replace(path, files::PRIVATE, &mut |file| {
+        compress(backup, file, recipients, Some(&room))
+    })?;
     let size = output::size(path.metadata()?.len());
     println!("saved {} ({size}): {}", path.display(), backup.manifest);
     Ok(())
+}
+
+fn compress(
+    backup: &Backup,
+    output: &mut dyn Write,
+    recipients: Option<&Recipients>,
+    room: Option<&Room>,
+) -> anyhow::Result<()> {
+    let compress = |output: &mut dyn Write| {
+        // Dropping it after a failure would append the checksum, and a pipe's reader would get a short backup that passes.
+        let mut gzip = std::mem::ManuallyDrop::new(GzEncoder::new(output, Compression::fast()));
+        backup.write(&mut *gzip, room)?;
+        gzip.try_finish()?;
+        anyhow::Ok(gzip.get_mut().flush()?)
+    };
+    let Some(recipients) = recipients else { return compress(output) };
+    let mut encrypted = recipients.wrap(output)?;
+    compress(&mut encrypted)?;
+    Ok(encrypted.finish()?.flush()?)
 }
 
 fn list(repository: &Repository, format: OutputFlag) -> anyhow::Result<()> {

@@ -3,43 +3,62 @@
 use std::io::Write;
 use std::path::Path;
 
-use anyhow::Context;
-use container_runtime::image::{Blob, Store};
-use kubelet_lite::volume::transfer::{Archive, Owner};
+use anyhow::{Context, bail};
+use kubelet_lite::volume::transfer::{Archive, Owner, Room, measure_bytes};
 use local::command_line::CommandLine;
-use local::data_dir::{self, Entry, IMAGES, InBackup};
-use local::exit::{Cause, Failure};
+use local::data_dir::{self, Entry, InBackup};
 use local::janitor::Scratch;
 use local::progress::Progress;
-use local::{files, node_name};
+use local::{files, node_name, output};
 use settings::{Key, Record, Recorded, Role, keys};
 use store::snapshot::SnapshotFormat;
 
+use super::destination::Output;
+use super::images::{Images, Selection};
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
 use super::registry::{RegistryBackup, RegistryContent};
 use super::snapshot::{Accept, Freshness};
 use super::unpacked::{Findings, TOKEN_KEY};
-use super::{Contents, Unpacked, inputs, pull_records, snapshot};
+use super::{Contents, Unpacked, inputs, snapshot};
 use crate::cluster::Cluster;
+use crate::volumes::{Hooks, Setbacks};
 use crate::{repository, volumes};
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Extras {
-    /// Include the persistent volumes of the class `standard`, from every node
-    #[arg(long)]
+    /// Include the local and hostPath volumes of every node, which is the default
+    #[arg(long, hide_short_help = true)]
     pub volumes: bool,
+    /// Leave out the files of all volumes; the annotation coracle.io/backup=false leaves out those of one claim
+    #[arg(long, conflicts_with = "volumes")]
+    pub no_volumes: bool,
     /// Do not run the commands of pods' annotations pre.hook.backup.velero.io and post.hook.backup.velero.io
-    #[arg(long, requires = "volumes")]
+    #[arg(long)]
     pub no_hooks: bool,
-    /// Include the container images of this host
+    /// Include all images of this host, not only those that workloads use and no registry has
     #[arg(long)]
     pub images: bool,
+    /// Leave out the container images
+    #[arg(long, conflicts_with = "images")]
+    pub no_images: bool,
     /// Leave out the images that were pushed to the built-in registry
     #[arg(long)]
     pub no_registry: bool,
-    /// Save a backup that lacks files, keys, volumes or the latest writes; it is marked, and pushes out no complete one
+    /// Succeed with a backup that lacks files, keys, volumes or the latest writes; it is marked, and pushes out no complete one
     #[arg(long)]
     pub allow_incomplete: bool,
+}
+
+impl Extras {
+    fn image_selection(self) -> Selection {
+        if self.no_images {
+            Selection::None
+        } else if self.images {
+            Selection::All
+        } else {
+            Selection::Own
+        }
+    }
 }
 
 /// A backup that has been through the check of `verify`, and is still to be written.
@@ -48,14 +67,36 @@ pub struct Backup {
     pub owner: repository::Owner,
     /// Has all but images and volumes.
     scratch: Scratch,
-    volumes: volumes::Plan,
-    /// The number of local volumes in the cluster, saved or not.
-    local_volumes: usize,
+    pub volumes: volumes::Plan,
+    images: Images,
     registry: RegistryBackup,
+    allows_gaps: bool,
 }
 
 impl Backup {
-    pub fn begin(cluster: &Cluster, extras: Extras) -> anyhow::Result<Self> {
+    /// Begins backups until `save` gets through one. Each does without the volumes that the one before has failed on.
+    pub fn attempt<T>(
+        cluster: &Cluster,
+        extras: Extras,
+        save: &dyn Fn(&Self) -> anyhow::Result<T>,
+    ) -> anyhow::Result<(Self, T)> {
+        let mut setbacks = Setbacks::default();
+        loop {
+            let backup = Self::begin(cluster, extras, &setbacks)?;
+            let error = match save(&backup) {
+                Ok(saved) => return Ok((backup, saved)),
+                Err(error) => error,
+            };
+            let Some(later) = error.downcast_ref::<Setbacks>() else { return Err(error) };
+            eprintln!(
+                "note: the backup begins again, because {}",
+                output::printable(&later.to_string())
+            );
+            setbacks.extend(later);
+        }
+    }
+
+    pub fn begin(cluster: &Cluster, extras: Extras, setbacks: &Setbacks) -> anyhow::Result<Self> {
         let path = &cluster.local.data_dir;
         data_dir::require(path)?;
         anyhow::ensure!(!data_dir::is_agent(path), "this is an agent; back up one of the servers");
@@ -110,55 +151,73 @@ impl Backup {
             copied_from: data_dir::lineage::read(path),
             revision: status.revision,
             keys: status.total_keys,
-            volumes: extras.volumes,
-            volumes_of_other_nodes: 0,
-            named_disks: Vec::new(),
-            images: extras.images,
             registry: Some(registry.snapshot(scratch.path())?),
+            ..Manifest::default()
         };
-        Self::checked(manifest, scratch, registry, extras)
+        let mut unpacked = Unpacked::new(manifest, scratch.path())?;
+        let findings = check(&mut unpacked, extras)?;
+        let (mut volumes, images) = plan(&unpacked, &findings, extras, setbacks)?;
+        let mut manifest = unpacked.manifest;
+        manifest.volumes = extras.volumes || !volumes.is_empty();
+        manifest.volumes_of_other_nodes = volumes.of_other_nodes();
+        manifest.named_disks = std::mem::take(&mut volumes.named_disks);
+        manifest.host_paths = std::mem::take(&mut volumes.host_paths);
+        manifest.left_out = std::mem::take(&mut volumes.left_out);
+        manifest.inputs.gaps.extend(volumes.gaps.clone());
+        manifest.images = extras.images || !images.is_empty();
+        files::write(
+            &scratch.path().join(MANIFEST),
+            files::PRIVATE,
+            &serde_json::to_vec_pretty(&manifest)?,
+        )?;
+        let allows_gaps = extras.allow_incomplete;
+        Ok(Self {
+            manifest,
+            owner: findings.owner,
+            scratch,
+            volumes,
+            images,
+            registry,
+            allows_gaps,
+        })
     }
 
-    fn checked(
-        manifest: Manifest,
-        scratch: Scratch,
-        registry: RegistryBackup,
-        extras: Extras,
-    ) -> anyhow::Result<Self> {
-        let mut unpacked = Unpacked::new(manifest, scratch.path())?;
-        let volumes = match extras.volumes {
-            true => plan_volumes(&mut unpacked, extras)?,
-            false => volumes::Plan::default(),
-        };
-        let Findings { owner, local_volumes, .. } =
-            match Progress::during("checking the backup", || unpacked.check()) {
-                Err(error) if extras.allow_incomplete => {
-                    eprintln!(
-                        "warning: the backup is incomplete: {}",
-                        local::output::error_text(&error)
-                    );
-                    unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
-                    unpacked.open().map(|(owner, trial)| Findings::from_trial(owner, &trial))?
-                }
-                checked => checked.context(Failure::new(
-                    Cause::IncompleteBackup,
-                    "the backup would not restore, so it is not saved without --allow-incomplete",
-                ))?,
-            };
-        let text = serde_json::to_vec_pretty(&unpacked.manifest)?;
-        files::write(&scratch.path().join(MANIFEST), files::PRIVATE, &text)?;
-        Ok(Self { manifest: unpacked.manifest, owner, scratch, volumes, local_volumes, registry })
+    /// True if the command is to fail, once this is saved.
+    pub fn has_unwanted_gaps(&self) -> bool {
+        !self.allows_gaps && !self.volumes.gaps.is_empty()
     }
 
     /// Tells, once the backup is saved, of the volumes that a restore would not bring back.
-    pub fn note_omitted_volumes(&self) {
-        let count = self.local_volumes;
-        if count > 0 && !self.manifest.volumes {
-            let noun = if count == 1 { "volume" } else { "volumes" };
+    pub fn report(&self) -> anyhow::Result<()> {
+        let unsupported = self.volumes.unsupported.join(", ");
+        if !unsupported.is_empty() {
             eprintln!(
-                "note: the files of {count} {noun} are not in this backup; --volumes adds them"
+                "note: save the files of these claims by other means: {}",
+                output::printable(&unsupported)
             );
         }
+        let gaps = self.volumes.gaps.join("; ");
+        if self.has_unwanted_gaps() {
+            bail!(
+                "the backup is incomplete: {gaps}. All else is saved, and {}",
+                volumes::Plan::advice()
+            );
+        }
+        if !gaps.is_empty() {
+            eprintln!("warning: the backup is incomplete: {}", output::printable(&gaps));
+        }
+        Ok(())
+    }
+
+    /// Refuses a place that lacks the room for this backup before its compression.
+    pub fn require_room(&self, room: &Room) -> anyhow::Result<()> {
+        let bytes = measure_bytes(self.scratch.path()) + self.volumes.bytes() + self.images.bytes();
+        room.require(bytes).with_context(|| {
+            format!(
+                "the backup may take {}; choose another disk, or leave out volumes or images",
+                output::size(bytes)
+            )
+        })
     }
 
     /// A lasting secret of the cluster. Without its key for tokens, that of one backup.
@@ -167,64 +226,71 @@ impl Backup {
         key.ok().filter(|key| !key.is_empty()).unwrap_or_else(|| rand::random::<[u8; 32]>().into())
     }
 
-    pub fn write(&self, output: &mut dyn Write) -> anyhow::Result<()> {
+    /// Fails with [`Setbacks`] if another attempt may succeed.
+    pub fn write(&self, output: &mut dyn Write, room: Option<&Room>) -> anyhow::Result<()> {
         let progress = Progress::start("writing the backup");
-        let mut output = progress.count(output);
-        let mut archive = Archive::new(&mut output);
-        let path = &self.manifest.data_dir;
+        let mut counted = progress.count(output);
+        let mut output = Output::new(&mut counted, room);
+        let written = self.add_all(Archive::new(&mut output), &progress);
+        output.failure.map_or(written, |failure| Err(failure.into()))
+    }
+
+    fn add_all(&self, mut archive: Archive<'_>, progress: &Progress) -> anyhow::Result<()> {
         for name in [MANIFEST, SNAPSHOT, DATA] {
             archive.add(&self.scratch.path().join(name), Path::new(name), Owner::Cluster)?;
         }
         if self.manifest.registry == Some(RegistryContent::Saved) {
             self.registry.write(&mut archive, self.scratch.path())?;
         }
-        if self.manifest.images {
-            add_images(&mut archive, path, &progress)?;
-            pull_records::add(&mut archive, path)?;
-        }
+        self.images.write(&mut archive, progress)?;
         self.volumes.write(&mut archive)?;
         Ok(archive.finish()?)
     }
 }
 
-/// Adds all that the cluster's images need, wherever it lies.
-fn add_images(
-    archive: &mut Archive<'_>,
-    data_dir: &Path,
-    progress: &Progress,
-) -> anyhow::Result<()> {
-    let (images, within) = (data_dir::images_path(data_dir), Path::new(DATA).join(IMAGES));
-    if !images.exists() {
-        return Ok(());
+/// Refuses a backup that would not restore, unless it may be incomplete.
+fn check(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<Findings> {
+    match Progress::during("checking the backup", || unpacked.check()) {
+        Err(error) if extras.allow_incomplete => {
+            eprintln!("warning: the backup is incomplete: {}", output::error_text(&error));
+            unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
+            unpacked.open().map(|(owner, trial)| Findings::from_trial(owner, &trial))
+        }
+        checked => checked
+            .context("the backup would not restore, so it is not saved without --allow-incomplete"),
     }
-    let add = |name: &str, blob: Blob| archive.add_content(&within.join(name), blob.length, blob);
-    for image in Store::open(images)?.visit_copy(add).context("cannot back up the images")? {
-        let name = image.references.first().unwrap_or(&image.id);
-        progress.suspend(|| {
-            eprintln!(
-                "warning: the backup lacks {name}, which is damaged; pull or import it again"
-            );
-        });
-    }
-    Ok(())
 }
 
-/// Notes the volumes that cannot be saved among the manifest's gaps.
-fn plan_volumes(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<volumes::Plan> {
-    let (mut plan, scratch) =
-        (volumes::Plan::of_host(&unpacked.manifest.data_dir)?, files::scratch()?);
-    let contents = Contents::open(unpacked, scratch.path());
-    let found = contents
-        .and_then(|contents| plan.add_nodes(&contents, &unpacked.manifest).map(|()| contents));
-    match found {
-        Ok(_) if extras.no_hooks => {}
-        Ok(contents) => plan.add_hooks(&contents)?,
-        Err(error) => plan.gaps.push(format!("the volumes of other nodes are unknown: {error:#}")),
+/// Chooses the volumes and the images. The snapshot is opened again only if one of them depends on its objects.
+fn plan(
+    unpacked: &Unpacked,
+    findings: &Findings,
+    extras: Extras,
+    setbacks: &Setbacks,
+) -> anyhow::Result<(volumes::Plan, Images)> {
+    let manifest = &unpacked.manifest;
+    let selection = extras.image_selection();
+    let mut volumes = if extras.no_volumes {
+        volumes::Plan::default()
+    } else {
+        volumes::Plan::of_host(&manifest.data_dir)?
+    };
+    let images = Images::plan(&manifest.data_dir, None, selection)?;
+    let has_volumes = !extras.no_volumes && findings.has_volumes && !findings.is_simulated;
+    if !has_volumes && (images.is_empty() || selection != Selection::Own) {
+        return Ok((volumes, images));
     }
-    unpacked.manifest.volumes_of_other_nodes = plan.of_other_nodes();
-    unpacked.manifest.named_disks.append(&mut plan.named_disks);
-    unpacked.manifest.inputs.gaps.append(&mut plan.gaps);
-    Ok(plan)
+    let scratch = files::scratch()?;
+    let contents = Contents::open(unpacked, scratch.path());
+    let images = Images::plan(&manifest.data_dir, contents.as_ref().ok(), selection)?;
+    let hooks = if extras.no_hooks { Hooks::Skip } else { Hooks::Run };
+    if has_volumes
+        && let Err(error) =
+            contents.and_then(|contents| volumes.add_volumes(&contents, manifest, hooks, setbacks))
+    {
+        volumes.gaps.push(format!("the cluster's volumes are unknown: {error:#}"));
+    }
+    Ok((volumes, images))
 }
 
 /// The names of the recorded flags that `saved` lacks. The backup holds the join token as a file.

@@ -13,6 +13,7 @@ use settings::Record;
 use super::inputs::Inputs;
 use super::registry::RegistryContent;
 use crate::repository::{MAY_BE_BEHIND, Writer};
+use crate::volumes::HostPath;
 
 pub const FORMAT: u32 = 1;
 pub const MANIFEST: &str = "backup.json";
@@ -63,6 +64,11 @@ pub struct Manifest {
     /// The places of the volumes in `data/volumes` that were read from disks which their classes name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub named_disks: Vec<Deed>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_paths: Vec<HostPath>,
+    /// The directories of the volumes that the backup lacks. A restore leaves those where they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
     pub images: bool,
     /// `None` in the backups of earlier releases, which never hold the registry.
     pub registry: Option<RegistryContent>,

@@ -13,6 +13,8 @@
 mod command;
 pub mod contents;
 mod create;
+mod destination;
+mod images;
 pub mod inputs;
 pub mod manifest;
 pub mod member;

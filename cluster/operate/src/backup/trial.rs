@@ -39,8 +39,8 @@ pub enum Fault {
 pub struct Trial {
     /// The UID of `kube-system`, unless namespaces are encrypted.
     pub uid: Option<String>,
-    /// The number of local volumes. An encrypted PersistentVolume counts, because it may be one.
-    pub local_volumes: usize,
+    /// True if there is a PersistentVolume.
+    pub has_volumes: bool,
     /// True if all Nodes are known to simulate their pods; `None` if there is no Node.
     pub are_nodes_simulated: Option<bool>,
     prefix: String,
@@ -92,12 +92,7 @@ impl Trial {
 
     fn sort(&mut self, object: PutRequest) {
         let key = String::from_utf8_lossy(&object.key).into_owned();
-        if key.starts_with("/registry/persistentvolumes/") {
-            let volume = resources::resource::decode_stored(&object.value).ok();
-            let is_local =
-                volume.is_none_or(|volume| objects::local_volume::host(&volume).is_some());
-            self.local_volumes += usize::from(is_local);
-        }
+        self.has_volumes |= key.starts_with("/registry/persistentvolumes/");
         if key.starts_with("/registry/minions/") && self.are_nodes_simulated != Some(false) {
             let node = resources::resource::decode_stored(&object.value);
             self.are_nodes_simulated = Some(node.is_ok_and(|node| diagnosis::is_simulated(&node)));

@@ -34,7 +34,8 @@ pub struct Unpacked {
 /// The results of opening a backup.
 pub struct Findings {
     pub owner: Owner,
-    pub local_volumes: usize,
+    /// True if the cluster had a PersistentVolume.
+    pub has_volumes: bool,
     /// True if the cluster had nodes, and none of them ran containers.
     pub is_simulated: bool,
 }
@@ -42,7 +43,7 @@ pub struct Findings {
 impl Findings {
     pub fn from_trial(owner: Owner, trial: &Trial) -> Self {
         let is_simulated = trial.are_nodes_simulated == Some(true);
-        Self { owner, local_volumes: trial.local_volumes, is_simulated }
+        Self { owner, has_volumes: trial.has_volumes, is_simulated }
     }
 }
 
@@ -115,6 +116,12 @@ impl Unpacked {
                 "warning: you lack the subordinate IDs for the owners of {} of the backup's files, so those are now \
                  yours; to keep the owners, restore as root, or get the IDs as `coracle doctor` tells",
                 unpacker.lost_owners()
+            );
+        }
+        if unpacker.lost_attributes() > 0 {
+            eprintln!(
+                "warning: {} extended attributes of the backup's files are lost, because this disk or user cannot set them",
+                unpacker.lost_attributes()
             );
         }
         Ok(Self { volumes: names, ..Self::new(manifest, root)? })

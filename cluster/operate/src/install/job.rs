@@ -212,11 +212,5 @@ fn settle_backup(
         values.set(key!("data-dir"), Kind::Directory, chosen.cluster.data_dir.display());
     }
     chosen.announce();
-    // Also without volumes so far: the service outlasts that state, and nobody may read its log.
-    if !arguments.extras.volumes {
-        eprintln!(
-            "note: the files of local volumes will not be in these backups; --volumes adds them"
-        );
-    }
     Ok(())
 }

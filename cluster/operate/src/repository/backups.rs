@@ -262,7 +262,7 @@ impl Repository {
         Ok(old)
     }
 
-    fn remove_unused_chunks(&self) -> anyhow::Result<()> {
+    pub fn remove_unused_chunks(&self) -> anyhow::Result<()> {
         let (started, _lock) = (Instant::now(), PRUNE.announce(&*self.0)?);
         if BACKUP.is_under_way(&*self.0)? {
             eprintln!("note: a backup is under way or was interrupted; space is freed next time");

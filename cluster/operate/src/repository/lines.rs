@@ -22,11 +22,21 @@ pub struct Lineage {
     pub succeeds: Option<String>,
     /// Unknown for a backup of an earlier release.
     pub writer: Option<Writer>,
+    #[serde(default)]
+    pub volumes: Inventory,
+}
+
+/// The volumes of a backup by the UIDs of their objects, which tell nothing to the reader of an encrypted repository.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+pub struct Inventory {
+    pub saved: BTreeSet<String>,
+    /// Those that could not be read, or not as of one instant.
+    pub lacking: BTreeSet<String>,
 }
 
 impl Default for Lineage {
     fn default() -> Self {
-        Self { line: FIRST_LINE, succeeds: None, writer: None }
+        Self { line: FIRST_LINE, succeeds: None, writer: None, volumes: Inventory::default() }
     }
 }
 
@@ -89,7 +99,7 @@ impl Lines {
     }
 
     /// The place of a new backup at `revision`.
-    pub fn place(&self, writer: &Writer, revision: i64) -> Lineage {
+    pub fn place(&self, writer: &Writer, revision: i64, volumes: Inventory) -> Lineage {
         // Earlier releases named no writer. A copy that one of them restored is known by the jump of its revision.
         let is_original = !writer.is_copy && writer.restored_from.is_none();
         let adopts_first = is_original
@@ -97,7 +107,7 @@ impl Lines {
             && self.head(FIRST_LINE).is_some_and(|head| follows(revision, head.revision));
         let line = self.known_line(writer).or(adopts_first.then_some(FIRST_LINE));
         if let Some(head) = line.and_then(|line| self.head(line)) {
-            return Lineage { writer: Some(writer.clone()), ..head.lineage.clone() };
+            return Lineage { writer: Some(writer.clone()), volumes, ..head.lineage.clone() };
         }
         let is_origin = |head: &&Listed| {
             let former = head.lineage.writer.as_ref();
@@ -111,6 +121,7 @@ impl Lines {
             line: numbers.last().map_or(FIRST_LINE, |last| last.saturating_add(1)),
             succeeds: origin.map(|head| head.name.clone()),
             writer: Some(writer.clone()),
+            volumes,
         }
     }
 
@@ -130,16 +141,24 @@ impl Lines {
     }
 
     /// The backups of a line beyond the `keep` latest, the oldest first. Marked backups are counted apart, so that
-    /// they neither push out a sound one nor pile up.
+    /// they neither push out a sound one nor pile up. The last copy of each volume that the latest backup lacks stays too.
     pub fn surplus(&self, line: u32, keep: NonZeroUsize) -> Vec<String> {
         let head = self.head(line).map(|head| &head.name);
         let mut sound = 0;
         let mut marked = 0;
         let mut surplus = Vec::new();
+        let latest = self.backups(line).next_back();
+        let mut lacking =
+            latest.map(|backup| backup.lineage.volumes.lacking.clone()).unwrap_or_default();
         for backup in self.backups(line).rev() {
+            let volumes = &backup.lineage.volumes;
+            let has_last_copy = lacking
+                .extract_if(.., |uid| volumes.saved.contains(uid) && !volumes.lacking.contains(uid))
+                .count()
+                > 0;
             let is_marked = backup.is_incomplete || backup.may_be_behind;
             let is_beyond = sound >= keep.get() || is_marked && marked >= keep.get();
-            if is_beyond && Some(&backup.name) != head {
+            if is_beyond && !has_last_copy && Some(&backup.name) != head {
                 surplus.push(backup.name.clone());
             }
             sound += usize::from(!is_marked);
@@ -191,8 +210,11 @@ mod tests {
             let writer = writer(who);
             let jump = writer.restored_from.map_or(0, |_| REVISION_JUMP);
             let revision = revision.parse::<i64>().unwrap() + jump;
-            let lineage =
-                if who == "earlier" { Lineage::default() } else { lines.place(&writer, revision) };
+            let lineage = if who == "earlier" {
+                Lineage::default()
+            } else {
+                lines.place(&writer, revision, Inventory::default())
+            };
             lines.0.push(Listed {
                 name: word.into(),
                 lineage,
@@ -252,6 +274,26 @@ mod tests {
                 surplus,
                 "{words}"
             );
+        }
+    }
+
+    #[test]
+    fn the_last_copy_of_a_volume_that_cannot_be_read_stays() {
+        // A small letter is a volume that was saved, and a capital one that is lacking.
+        for (inventories, surplus) in [
+            (["aB", "aB", "AB", "AB"], "prod:10! prod:30!"),
+            (["aB", "Ab", "AB", "AB"], "prod:30!"),
+            (["aB", "AB", "AB", "aB"], "prod:10! prod:20! prod:30!"),
+        ] {
+            let mut lines = history("prod:10! prod:20! prod:30! prod:40!");
+            for (backup, letters) in lines.0.iter_mut().zip(inventories) {
+                for letter in letters.chars() {
+                    let Inventory { saved, lacking } = &mut backup.lineage.volumes;
+                    let set = if letter.is_lowercase() { saved } else { lacking };
+                    set.insert(letter.to_ascii_lowercase().to_string());
+                }
+            }
+            assert_eq!(lines.surplus(1, NonZeroUsize::MIN).join(" "), surplus, "{inventories:?}");
         }
     }
 }

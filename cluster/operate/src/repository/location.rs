@@ -35,6 +35,11 @@ impl Location {
         self.repository.as_deref().map(PathBuf::from).filter(|path| path.is_absolute())
     }
 
+    /// The repository, unless it is a bucket.
+    pub fn local_path(&self) -> Option<&Path> {
+        self.repository.as_deref().filter(|place| !place.contains("://")).map(Path::new)
+    }
+
     /// Refuses a bucket that a service could not reach with these flags.
     pub fn check_for_service(&self) -> anyhow::Result<()> {
         if self.repository.as_ref().is_some_and(|place| place.starts_with("s3://")) {

@@ -3,7 +3,7 @@
 //! ```text
 //! chunks/<hash>           a piece of a backup's stream, shared by all backups that have it
 //! backups/<time>.json     the list of a backup's chunks, written last
-//! lines/<time>.json       the backup's line and writer, apart from that list, where earlier releases refuse them
+//! lines/<time>.json       the backup's line, writer and volumes, apart from that list, where earlier releases refuse them
 //! cluster/identity.json   the cluster whose backups these are
 //! cluster/encrypted       present if all backups are encrypted, and missing if none is
 //! locks/                  one entry for each backup or pruning in progress
@@ -27,6 +27,7 @@ mod writer;
 
 pub use self::backups::{INCOMPLETE, MAY_BE_BEHIND, Repository};
 pub use self::chunks::Sealing;
+pub use self::lines::Inventory;
 pub use self::location::Location;
 pub use self::owner::Owner;
 pub use self::writer::Writer;

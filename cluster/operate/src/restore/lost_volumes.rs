@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 use history::{Connection, Consent};
-use kubelet_lite::volume::transfer::Content;
+use kubelet_lite::volume::transfer::{Content, HOST_PATH_PREFIX};
 use local::kubernetes::Api;
 use local::progress::Progress;
 use local::{data_dir, files};
@@ -13,7 +13,7 @@ use super::stale_mounts::StaleMounts;
 use super::{lost_nodes, present};
 use crate::backup::Source;
 use crate::inspect::objects;
-use crate::volumes::{Provisioned, Streams, deliver};
+use crate::volumes::{HostPath, Provisioned, Streams, deliver};
 
 /// `restore --volumes`: all bound volumes of the cluster.
 ///
@@ -22,13 +22,24 @@ pub fn restore_all(source: &Source, data_dir: &Path, consent: Consent) -> anyhow
     let manifest =
         Progress::during("checking the backup", || source.unpack(files::scratch()?.path()))?
             .manifest;
-    ensure!(manifest.volumes, "the backup has no volumes, because it was made without --volumes");
+    ensure!(manifest.volumes, "the backup has no volumes");
     let mut volumes = Vec::new();
     let api = objects::connect(data_dir)?;
     objects::each(&api, "/api/v1/persistentvolumes", &mut |volume| {
         volumes.extend(Provisioned::of(&volume).filter(|volume| volume.is_bound));
         true
     })?;
+    for saved in manifest
+        .host_paths
+        .into_iter()
+        .filter(|saved| saved.directory.starts_with(HOST_PATH_PREFIX))
+    {
+        let HostPath { directory, node, claim, .. } = saved;
+        let volume = Provisioned { node, directory, saved_as: None, claim, is_bound: true };
+        if present::bound_claim(&api, &volume)?.is_some() {
+            volumes.push(volume);
+        }
+    }
     if volumes.is_empty() {
         println!("the cluster has no bound local volume");
         return Ok(());

@@ -120,7 +120,7 @@ impl VolumePlanner<'_> {
     ) -> anyhow::Result<()> {
         ensure!(
             self.to_node.is_none_or(|node| node == source.node),
-            "--to-node cannot move {source}, because the backup lacks its files; make one with --volumes"
+            "--to-node cannot move {source}, because the backup lacks its files; choose another backup"
         );
         eprintln!("note: the backup has no files of {source}");
         let name = text(volume, "metadata.name");

@@ -87,8 +87,7 @@ pub fn live_claim(api: &Api, saved: &Value) -> anyhow::Result<Option<Value>> {
 pub fn bound_claim(api: &Api, volume: &Provisioned) -> anyhow::Result<Option<Value>> {
     let (namespace, name) = volume.claim.split_once('/').unwrap_or_default();
     let named = serde_json::json!({"metadata": {"namespace": namespace, "name": name}});
-    // The name of a directory may have a suffix after that of its volume.
-    let volume_name = volume.directory.split('_').next().unwrap_or_default();
+    let volume_name = volume.volume_name();
     Ok(live_claim(api, &named)?.filter(|claim| text(claim, "spec.volumeName") == volume_name))
 }
 

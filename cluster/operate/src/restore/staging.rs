@@ -34,6 +34,8 @@ pub struct Staging {
     /// The volumes' own disk, which has a staging directory too: no rename leads there.
     disk: Option<PathBuf>,
     pub(super) named_disks: NamedDisks,
+    /// The volumes that stay, because the backup lacks them.
+    left_out: Vec<String>,
     lock: Option<File>,
 }
 
@@ -54,6 +56,7 @@ impl Staging {
             path,
             disk: None,
             named_disks: NamedDisks::default(),
+            left_out: Vec::new(),
             lock: Some(lock),
         })
     }
@@ -71,6 +74,7 @@ impl Staging {
     /// Prepares for a backup with volumes.
     pub fn expect_volumes(&mut self, manifest: &Manifest) -> anyhow::Result<()> {
         self.named_disks = NamedDisks::plan(manifest, &self.data_dir)?;
+        self.left_out.clone_from(&manifest.left_out);
         self.disk = volume_disk(&self.data_dir);
         let Some(disk) = &self.disk else { return Ok(()) };
         clear(disk)?;
@@ -197,12 +201,13 @@ impl Staging {
                 names.dedup();
             }
         }
+        names.retain(|name| !self.left_out.iter().any(|kept| *name == format!("{VOLUMES}/{kept}")));
         let entries = Entries::survey(&self.data_dir, None, names)?;
         let mut moves = vec![Move { from: self.entry(""), entries }];
         if let Some(disk) = self.disk.as_ref().filter(|_| self.volumes().exists()) {
             // Other files on that disk are not the cluster's.
             let mut names = volume_names(disk)?;
-            names.retain(|name| name.starts_with("pvc-"));
+            names.retain(|name| name.starts_with("pvc-") && !self.left_out.contains(name));
             names.extend(volume_names(&self.volumes())?);
             let entries = Entries::survey(&self.data_dir, Some(disk), names)?;
             moves.push(Move { from: self.volumes(), entries });

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use kubelet_lite::runtime::host::tree;
 use kubelet_lite::volume::transfer::{Content, Directory};
-use local::data_dir::volumes::{Location, Origin, Volume, borrowed, users};
+use local::data_dir::volumes::{Location, Origin, Volume, borrowed, mounts, users};
 use local::data_dir::{self, Entry};
 use local::files;
 use local::nodes::Roster;
@@ -20,7 +20,7 @@ use settings::{Key, Record, key};
 use super::staging::Staging;
 use super::target::{volume_disk, volume_names};
 use crate::backup::{Contents, Unpacked};
-use crate::volumes::{Host, Provisioned};
+use crate::volumes::{Host, HostPath, Provisioned};
 
 const VOLUMES_DIR: Key = key!("volumes-dir");
 
@@ -120,10 +120,15 @@ impl<'a> Placement<'a> {
         let roster = Roster::read(&self.unpacked.data)?;
         let is_isolated = roster.isolated.is_some();
         let host = Host::new(self.data_dir, &self.unpacked.manifest.node, roster, Some(record));
+        let host_paths = &self.unpacked.manifest.host_paths;
+        host_paths.iter().try_for_each(|volume| self.fill_host_path(volume))?;
         let mut names = files::names(&self.staged)?;
         let mut elsewhere = 0;
         for (volume, object) in &self.volumes {
             let name = &volume.directory;
+            if host_paths.iter().any(|saved| saved.directory == *name) {
+                continue;
+            }
             let mounted = host.mounted(volume);
             if names.contains(name) {
                 mounted.map_or(Ok(()), |place| self.hand_over(name, &place))?;
@@ -203,10 +208,24 @@ impl<'a> Placement<'a> {
         eprintln!("warning: {volume} {missing}; its pods wait until then");
     }
 
+    /// Without its files, a pod would begin anew on an empty directory.
+    fn fill_host_path(&self, volume: &HostPath) -> anyhow::Result<()> {
+        let Some(place) = &volume.path else { return Ok(()) };
+        mounts::require_listed(place).with_context(files::cannot("restore", place))?;
+        self.fill(&volume.directory, place, Some(Directory::on_host(place)))
+    }
+
     /// Moves a staged entry to `place` on a disk, unless that has files.
     fn hand_over(&self, name: &str, place: &Path) -> anyhow::Result<()> {
+        self.fill(
+            name,
+            place,
+            Directory::new(files::parent(place), name).filter(|_| place.ends_with(name)),
+        )
+    }
+
+    fn fill(&self, name: &str, place: &Path, target: Option<Directory>) -> anyhow::Result<()> {
         let source = Directory::new(&self.staged, name);
-        let target = Directory::new(files::parent(place), name).filter(|_| place.ends_with(name));
         match source.zip(target) {
             Some((source, target)) if target.content()? != Content::Files => {
                 copy(&source, &target).with_context(files::cannot("restore", place))?;

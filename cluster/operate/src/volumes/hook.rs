@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use base::order::CollectOrdered;
-use local::kubernetes::{elements, text};
+use local::kubernetes::text;
 use serde_json::Value;
+
+use super::survey::claims_of;
 
 /// As in Velero.
 const USUAL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -72,51 +73,43 @@ pub struct Hooks {
     pub post: Option<Hook>,
 }
 
-/// Claims whose volumes are read while all of these pods are between their hooks.
+/// Claims whose volumes are read at one instant, while all of these pods are between their hooks.
 #[derive(Debug, Default)]
 pub struct Group {
     pub claims: BTreeSet<String>,
-    pub pods: Vec<Hooks>,
+    /// Those that have hooks.
+    pub pods: Vec<anyhow::Result<Hooks>>,
 }
 
-pub fn has_hooks(pod: &Value) -> bool {
-    let mut names =
-        pod["metadata"]["annotations"].as_object().into_iter().flat_map(|all| all.keys());
-    text(pod, "/status/phase") == "Running"
-        && names.any(|name| name.ends_with(".hook.backup.velero.io/command"))
+fn hooks_of(pod: &Value) -> anyhow::Result<Option<Hooks>> {
+    let read = |phase| {
+        let name = || format!("correct the hook of pod {}", diagnosis::fields::full_name(pod));
+        Hook::of(pod, phase).with_context(name)
+    };
+    let hooks = Hooks { pre: read("pre")?, post: read("post")? };
+    Ok(Some(hooks).filter(|hooks| hooks.pre.is_some() || hooks.post.is_some()))
 }
 
-/// The smallest groups in which each pod has all of its `saved` claims, so that its hooks run once and close together.
-pub fn groups(pods: &[Value], saved: &BTreeSet<&str>) -> anyhow::Result<Vec<Group>> {
+/// The smallest groups in which each pod that has not ended has all of its `saved` claims.
+pub fn groups(pods: &[Value], saved: &BTreeSet<&str>) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for pod in pods {
-        let claims = claims(pod).filter(|claim| saved.contains(&**claim)).collect_set();
-        if claims.is_empty() {
+        let mut claims = claims_of(pod);
+        claims.retain(|claim| saved.contains(claim.as_str()));
+        let phase = text(pod, "/status/phase");
+        if claims.is_empty() || matches!(phase, "Succeeded" | "Failed") {
             continue;
         }
-        let read = |phase| {
-            Hook::of(pod, phase)
-                .with_context(|| format!("pod {}", diagnosis::fields::full_name(pod)))
-        };
-        let hooks = Hooks { pre: read("pre")?, post: read("post")? };
         let mut joined = Group::default();
         for group in groups.extract_if(.., |group| !group.claims.is_disjoint(&claims)) {
             joined.claims.extend(group.claims);
             joined.pods.extend(group.pods);
         }
         joined.claims.extend(claims);
-        joined.pods.push(hooks);
+        joined.pods.extend(hooks_of(pod).transpose().filter(|_| phase == "Running"));
         groups.push(joined);
     }
-    Ok(groups)
-}
-
-fn claims(pod: &Value) -> impl Iterator<Item = String> {
-    let [namespace, name] = ["/metadata/namespace", "/metadata/name"].map(|at| text(pod, at));
-    elements(&pod["spec"]["volumes"]).iter().map(move |volume| match volume.get("ephemeral") {
-        Some(_) => format!("{namespace}/{name}-{}", text(volume, "/name")),
-        None => format!("{namespace}/{}", text(volume, "/persistentVolumeClaim/claimName")),
-    })
+    groups
 }
 
 #[cfg(test)]
@@ -133,6 +126,7 @@ mod tests {
         json!({
             "metadata": {"namespace": "n", "name": name, "annotations": Value::from_iter(annotations.iter().map(annotation))},
             "spec": {"containers": [{"name": "first"}], "volumes": Vec::from_iter(claims.iter().map(volume))},
+            "status": {"phase": "Running"},
         })
     }
 
@@ -170,12 +164,11 @@ mod tests {
     }
 
     #[test]
-    fn pods_that_share_volumes_are_in_one_group() -> anyhow::Result<()> {
+    fn pods_that_share_volumes_are_in_one_group() {
         let pods = [&["a"][..], &["b"], &["c", "other"], &["a", "b"], &["other"]];
         let pods = pods.map(|claims| pod("p", claims, &[("command", "sync")]));
-        let groups = groups(&pods, &["n/a", "n/b", "n/c", "n/d"].into())?;
+        let groups = groups(&pods, &["n/a", "n/b", "n/c", "n/d"].into());
         let sizes = groups.iter().map(|group| format!("{:?} {}", group.claims, group.pods.len()));
         assert_eq!(Vec::from_iter(sizes), [r#"{"n/c"} 1"#, r#"{"n/a", "n/b"} 3"#]);
-        Ok(())
     }
 }

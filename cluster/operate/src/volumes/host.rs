@@ -46,13 +46,24 @@ impl Host {
 
     /// The volume's place on the machine, if `--mount` hides the data directory's entry from its node.
     pub fn mounted(&self, volume: &Provisioned) -> Option<PathBuf> {
+        self.isolated_number(&volume.node)?;
         self.on_machine(&volume.node, &Path::new(isolated::VOLUMES).join(&volume.directory))
             .map(|(mount, below)| mount.components().chain(below.components()).collect())
     }
 
-    /// The machine's directory that `--mount` puts around a path of an isolated node, and the rest of that path.
+    /// The place on the machine of a path that a node's pods name. `None` if this host cannot see it.
+    pub fn path_on_machine(&self, node: &str, named: &Path) -> Option<PathBuf> {
+        let mounted = self.on_machine(node, named);
+        let mounted =
+            mounted.map(|(mount, below)| mount.components().chain(below.components()).collect());
+        mounted.or_else(|| {
+            (self.roster.isolated.is_none() && self.has_node(node)).then(|| named.to_owned())
+        })
+    }
+
+    /// The machine's directory that `--mount` puts around a path of a node, and the rest of that path.
     fn on_machine<'a>(&'a self, node: &str, on_node: &'a Path) -> Option<(&'a Path, &'a Path)> {
-        let number = self.isolated_number(node)?;
+        let number = self.isolated_number(node).or((node == self.node).then_some(1))?;
         // The directory of volumes is a mount itself, and hides those around it.
         let is_among_volumes = |path: &Path| path.starts_with(isolated::VOLUMES);
         let mounts = self.mounts.iter().filter(|mount| {

@@ -1,4 +1,8 @@
-//! Local volumes in backups: those of this host from its disk, and those of other nodes through their kubelets.
+//! Local and `hostPath` volumes in backups. Their kubelets read them, since only those can pause the pods. This host's
+//! are read from its disk if their kubelet cannot.
+//!
+//! [`survey`] lists the volumes of a snapshot, [`plan`] finds each, and [`reading`] adds them. What goes wrong there becomes
+//! one of the [`setbacks`], with which the backup is planned again.
 
 mod delivery;
 mod exec;
@@ -6,11 +10,15 @@ mod hook;
 mod host;
 mod plan;
 mod provisioned;
+mod reading;
+mod setbacks;
 mod streams;
+mod survey;
 mod thaw;
 
 pub use self::delivery::deliver;
 pub use self::host::Host;
-pub use self::plan::Plan;
+pub use self::plan::{Hooks, HostPath, Plan};
 pub use self::provisioned::Provisioned;
+pub use self::setbacks::Setbacks;
 pub use self::streams::Streams;

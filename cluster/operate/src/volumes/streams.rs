@@ -13,7 +13,7 @@ use http::{Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt, Empty, Limited, StreamBody};
 use http_client::{Connector, Proxy, Versions};
 use hyper::body::{Body, Frame, Incoming};
-use kubelet_lite::volume::transfer::Content;
+use kubelet_lite::volume::transfer::{Content, Measurement};
 use local::data_dir;
 use local::kubernetes::text;
 use tokio::runtime::Runtime;
@@ -24,7 +24,9 @@ use super::Provisioned;
 
 /// Longer than the API server tries to reach a node.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
-/// Silence during the transfer of a volume, after which its backup or restore fails.
+/// A node that saves a volume sends a sign of life except during its pause, which lasts up to 30 s.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(90);
+/// The time for which a node may take nothing of a volume that it restores.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// A node writes each file of a volume to its disk before it answers.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -94,16 +96,27 @@ impl Streams {
     }
 
     pub fn check(&self, volume: &Provisioned) -> anyhow::Result<Content> {
-        let answer = self.send(route(volume, "check"), Empty::new());
-        let answer = self.wait(ANSWER_TIMEOUT, async { read_answer(answer.await?).await })??;
-        Ok(serde_json::from_slice(&answer)?)
+        Ok(serde_json::from_slice(&self.ask(volume, "check")?)?)
     }
 
-    /// The volume's stream.
-    pub fn download(&self, volume: &Provisioned) -> anyhow::Result<impl Read> {
-        let response =
-            self.wait(ANSWER_TIMEOUT, self.send(route(volume, "save"), Empty::new()))??;
-        Ok(Download { streams: self, body: response.into_body(), piece: Bytes::new() })
+    /// Fails if the node could not save the volume.
+    pub fn measure(&self, volume: &Provisioned) -> anyhow::Result<Measurement> {
+        Ok(serde_json::from_slice(&self.ask(volume, "measure")?)?)
+    }
+
+    fn ask(&self, volume: &Provisioned, verb: &str) -> anyhow::Result<Bytes> {
+        let answer = self.send(route(&[volume], verb), Empty::new());
+        self.wait(ANSWER_TIMEOUT, async { read_answer(answer.await?).await })?
+    }
+
+    /// The stream of some volumes of one node. The request is sent at the first read.
+    pub(super) fn download(&self, volumes: &[&Provisioned], verb: &str) -> impl Read + use<'_> {
+        Download {
+            streams: self,
+            request: Some(route(volumes, verb)),
+            body: None,
+            piece: Bytes::new(),
+        }
     }
 
     /// Has the node make the volume from the stream that `fill` writes.
@@ -118,7 +131,7 @@ impl Streams {
         });
         let is_second_set = volume.saved_as.as_ref().is_some_and(|it| *it != volume.directory);
         let verb = if is_second_set { "restore?reserve=true" } else { "restore" };
-        let call = self.runtime.spawn(self.send(route(volume, verb), StreamBody::new(frames)));
+        let call = self.runtime.spawn(self.send(route(&[volume], verb), StreamBody::new(frames)));
         let mut output = BufWriter::with_capacity(PIECE_BYTES, Upload { streams: self, sender });
         let written = fill(&mut output).and_then(|()| output.flush());
         drop(output.into_parts());
@@ -130,9 +143,11 @@ impl Streams {
     }
 }
 
-fn route(Provisioned { node, directory, .. }: &Provisioned, verb: &str) -> http::request::Builder {
-    let [node, directory] = [node, directory].map(|name| history::encode(name));
-    Request::post(format!("/api/v1/nodes/{node}/proxy/localVolumes/{directory}/{verb}"))
+fn route(volumes: &[&Provisioned], verb: &str) -> http::request::Builder {
+    let node = volumes.first().map(|volume| history::encode(&volume.node)).unwrap_or_default();
+    let names: Vec<String> =
+        volumes.iter().map(|volume| history::encode(&volume.directory)).collect();
+    Request::post(format!("/api/v1/nodes/{node}/proxy/localVolumes/{}/{verb}", names.join(",")))
 }
 
 async fn read_answer(response: Response<Incoming>) -> anyhow::Result<Bytes> {
@@ -142,14 +157,21 @@ async fn read_answer(response: Response<Incoming>) -> anyhow::Result<Bytes> {
 
 struct Download<'a> {
     streams: &'a Streams,
-    body: Incoming,
+    request: Option<http::request::Builder>,
+    body: Option<Incoming>,
     piece: Bytes,
 }
 
 impl Read for Download<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if let Some(request) = self.request.take() {
+            let response =
+                self.streams.wait(ANSWER_TIMEOUT, self.streams.send(request, Empty::new()))?;
+            self.body = Some(response.map_err(io::Error::other)?.into_body());
+        }
+        let Some(body) = &mut self.body else { return Ok(0) };
         while self.piece.is_empty() {
-            let Some(frame) = self.streams.wait(STALL_TIMEOUT, self.body.frame())? else {
+            let Some(frame) = self.streams.wait(SILENCE_TIMEOUT, body.frame())? else {
                 return Ok(0);
             };
             self.piece = frame.map_err(io::Error::other)?.into_data().unwrap_or_default();

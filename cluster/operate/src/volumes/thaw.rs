@@ -22,11 +22,12 @@ impl Due {
     }
 
     /// Runs all, the last first, and returns `outcome` or else the first failure.
-    fn run(&mut self, mut outcome: anyhow::Result<()>) -> anyhow::Result<()> {
+    fn run<T>(&mut self, mut outcome: anyhow::Result<T>) -> anyhow::Result<T> {
         while let Some((hook, streams)) = self.hooks.pop() {
             match hook.run(&streams) {
                 Err(error) if outcome.is_err() => warn(&error),
-                ran => outcome = outcome.and(ran),
+                Err(error) => outcome = Err(error),
+                Ok(()) => {}
             }
         }
         outcome
@@ -38,12 +39,12 @@ pub(super) fn warn(error: &anyhow::Error) {
     output::tell(&format!("warning: {}", output::error_text(error)));
 }
 
-/// Runs `read` between the hooks. A pod whose pre hook has failed gets its post hook too.
-pub fn between(
-    pods: &[Hooks],
+/// Runs `read` between the hooks, and fails if one of them does. A pod whose pre hook has failed gets its post hook too.
+pub fn between<T>(
+    pods: &[&Hooks],
     streams: &Arc<Streams>,
-    read: impl FnOnce() -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
+    read: impl FnOnce() -> T,
+) -> anyhow::Result<T> {
     let outcome = pods.iter().try_for_each(|Hooks { pre, post }| {
         let mut due = Due::lock();
         if !due.has_handler {
@@ -53,7 +54,7 @@ pub fn between(
         due.hooks.extend(post.clone().map(|hook| (hook, streams.clone())));
         pre.iter().try_for_each(|hook| hook.run(streams))
     });
-    let outcome = outcome.and_then(|()| read());
+    let outcome = outcome.map(|()| read());
     Due::lock().run(outcome)
 }
 

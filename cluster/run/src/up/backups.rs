@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use controller_manager::next_time;
 use local::choice::{CLUSTER_VARIABLE, DATA_DIR_VARIABLE};
-use local::exit::Cause;
 use local::process;
 use run_process::endpoint::Fault;
 use run_process::faults::Reporter;
@@ -48,7 +47,8 @@ impl Backups {
                 tokio::time::sleep(Duration::from_secs(left).min(LONGEST_SLEEP)).await;
             }
             let backups = self.clone();
-            let made = base::task::spawn_blocking(move || backups.make()).await;
+            let made =
+                base::task::spawn_blocking(move || process::output(&mut backups.command())).await;
             let made = made
                 .map_err(anyhow::Error::from)
                 .flatten()
@@ -60,27 +60,13 @@ impl Backups {
         }
     }
 
-    /// A node that is away must not cost the backup of all else. That one is marked, and the fault is reported.
-    fn make(&self) -> anyhow::Result<String> {
-        match process::output_with_cause(&mut self.command()) {
-            Err(error)
-                if self.flags.backup_volumes
-                    && Cause::from_error(&error) == Some(Cause::IncompleteBackup) =>
-            {
-                process::output(self.command().arg("--allow-incomplete"))?;
-                Err(error.context("an incomplete backup was saved instead"))
-            }
-            made => made,
-        }
-    }
-
     fn command(&self) -> Command {
         let flags = &self.flags;
         let keep = format!("--keep={}", flags.backup_keep.map_or(USUAL_KEEP, usize::from));
         let mut command = process::coracle(&process::own_binary(), &["backup", &keep]);
         command.arg("--repository").arg(&self.repository).arg("--data-dir").arg(&self.data_dir);
         command.args(flags.backup_recipient.iter().map(|key| format!("--recipient={key}")));
-        command.args(flags.backup_volumes.then_some("--volumes"));
+        command.args((flags.backup_volumes == Some(false)).then_some("--no-volumes"));
         command.env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         for (name, value) in [
             ("AWS_ENDPOINT_URL", flags.backup_s3_endpoint.as_ref()),

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
+use crate::host::processes::PodProcesses;
 use crate::host::rotation::LogLimits;
 use crate::{
     AppArmorProfile, Connection, Device, Dial, Features, Hook, HostPort, IdRange, Mount, Process,
@@ -390,6 +391,11 @@ pub trait Runtime: Any + Send + Sync {
         _containers: BTreeMap<String, Resources>,
     ) -> Result<(), Error> {
         Err(Error::Unsupported("resizing"))
+    }
+
+    /// `None` if the sandbox has no processes.
+    async fn processes(&self, _sandbox_id: &str) -> Result<Option<PodProcesses>, Error> {
+        Ok(None)
     }
 
     /// Limits all pods together, also those to come. After a failure the caller tries again: a limit of memory

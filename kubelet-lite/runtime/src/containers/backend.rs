@@ -9,9 +9,11 @@ use base::order::CollectOrdered;
 use tokio::sync::mpsc;
 
 use super::cgroup;
+use super::protocol::Request;
 use super::sandbox::remove_tree;
 use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
+use runtime_contract::host::processes::{PodProcesses, Status};
 use runtime_contract::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, PodsUsage, Process,
     PullAuth, Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Statistics,
@@ -209,6 +211,23 @@ impl Runtime for Containers {
 
     fn node_cgroup_usage(&self) -> Option<Usage> {
         cgroup::nest::usage()
+    }
+
+    async fn processes(&self, sandbox_id: &str) -> Result<Option<PodProcesses>, Error> {
+        let Ok(pod) = self.find_pod(sandbox_id) else { return Ok(None) };
+        let (shim, pause) = {
+            let state = pod.state();
+            if let Some(file) = cgroup::freezer(&state.record.cgroup).filter(|_| self.has_cgroups())
+            {
+                return Ok(Some(PodProcesses::Freezer(file)));
+            }
+            (state.shim.clone(), state.pause)
+        };
+        let Some(shim) = shim else { return Ok(None) };
+        let Some(status) = pause.and_then(Status::of_process) else { return Ok(None) };
+        // Only while the shim lives is it the parent. Afterwards that is a process of the host.
+        shim.call(Request::List).await.map_err(failed("find the pod's processes"))?;
+        Ok(Some(PodProcesses::Tree(status.parent)))
     }
 
     fn usage(&self, id: &str) -> Option<Usage> {

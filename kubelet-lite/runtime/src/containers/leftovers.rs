@@ -89,6 +89,11 @@ impl Shim {
         let _ = kill(Pid::from_raw(self.pid), Signal::SIGKILL);
     }
 
+    /// Ends the pause of a backup whose processes were all killed. The kubelet resumes the rest of the pod.
+    pub(super) fn resume(&self) {
+        let _ = kill(Pid::from_raw(self.pid), Signal::SIGCONT);
+    }
+
     /// Directory of the runtime that started it.
     pub fn runtime_dir(&self) -> Option<&Path> {
         self.sandbox.parent()?.parent()

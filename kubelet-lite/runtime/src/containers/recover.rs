@@ -37,6 +37,10 @@ pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenErro
     if !directories.is_empty() && containers.rootless.is_none() {
         let _ = base::task::spawn_blocking(app_armor::renew_default).await;
     }
+    if !directories.is_empty() {
+        let is_own = |shim: &&Shim| shim.sandbox.starts_with(containers.sandboxes());
+        Shim::all().iter().filter(is_own).for_each(Shim::resume);
+    }
     if !directories.is_empty() || containers.has_former_nat() {
         futures::stream::iter(directories)
             .for_each_concurrent(AT_ONCE, |(directory, own)| {

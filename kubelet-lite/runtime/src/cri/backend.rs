@@ -13,6 +13,7 @@ use super::connection::{Cri, TIMEOUT, found};
 use super::remote;
 use super::{images, messages as m, pod_cgroup};
 use crate::containers::{cgroup, failed};
+use runtime_contract::host::processes::PodProcesses;
 use runtime_contract::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, PodsUsage, Process,
     PullAuth, Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Statistics,
@@ -158,6 +159,15 @@ impl Runtime for Cri {
 
     fn pods_usage(&self) -> Option<PodsUsage> {
         pod_cgroup::usage_of_all(self)
+    }
+
+    async fn processes(&self, sandbox_id: &str) -> Result<Option<PodProcesses>, Error> {
+        const OPERATION: &str = "find the pod's processes";
+        let details = found(self.details(sandbox_id).await).map_err(failed(OPERATION))?;
+        let Some(details) = details else { return Ok(None) };
+        let file = details.cgroup().and_then(|group| cgroup::freezer(&group));
+        let file = file.ok_or_else(|| failed(OPERATION)("the pod has no cgroup with a freezer"))?;
+        Ok(Some(PodProcesses::Freezer(file)))
     }
 
     fn usage(&self, id: &str) -> Option<Usage> {

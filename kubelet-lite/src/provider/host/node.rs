@@ -50,6 +50,7 @@ impl Provider for Host {
         }
         let tasks = [
             node::allocatable::enforce(shared).boxed(),
+            crate::pause::resume_abandoned(shared).boxed(),
             eviction::run(shared).boxed(),
             image_gc::run(shared).boxed(),
             shutdown::run(shared).boxed(),

@@ -15,8 +15,7 @@ use tar::{Entry, Header};
 /// The unit of holes in common file systems.
 const BLOCK_BYTES: usize = 4096;
 /// The amount that is read at a time. Smaller files get no holes.
-const PIECE_BYTES: usize = 64 * BLOCK_BYTES;
-const ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
+pub(super) const PIECE_BYTES: usize = 64 * BLOCK_BYTES;
 
 /// True for an entry that [`unpack`] takes.
 pub(super) fn is_candidate(entry: &Entry<'_, impl Read>) -> bool {
@@ -60,19 +59,30 @@ fn create(root: &Path, name: &Path) -> io::Result<File> {
 
 fn fill(file: &File, content: &mut dyn Read, size: u64) -> io::Result<()> {
     let mut buffer = vec![0; PIECE_BYTES];
+    let zeros = buffer.clone();
     for offset in (0..size).step_by(PIECE_BYTES) {
         let piece = &mut buffer[..(size - offset).min(PIECE_BYTES as u64) as usize];
         content.read_exact(piece)?;
-        // The start of the blocks with data that have yet to be written.
-        let mut start = 0;
-        for (number, block) in piece.chunks(BLOCK_BYTES).enumerate() {
-            if *block == ZEROS[..block.len()] {
-                let end = number * BLOCK_BYTES;
-                file.write_all_at(&piece[start..end], offset + start as u64)?;
-                start = end + block.len();
-            }
-        }
-        file.write_all_at(&piece[start..], offset + start as u64)?;
+        write_differences(file, offset, piece, &zeros)?;
     }
     file.set_len(size)
+}
+
+/// Writes those blocks of `piece` that differ from `former`, which the file has at `offset`.
+pub(super) fn write_differences(
+    file: &File,
+    offset: u64,
+    piece: &[u8],
+    former: &[u8],
+) -> io::Result<()> {
+    // The start of the blocks that have yet to be written.
+    let mut start = 0;
+    for (number, block) in piece.chunks(BLOCK_BYTES).enumerate() {
+        let end = number * BLOCK_BYTES;
+        if *block == former[end..end + block.len()] {
+            file.write_all_at(&piece[start..end], offset + start as u64)?;
+            start = end + block.len();
+        }
+    }
+    file.write_all_at(&piece[start..], offset + start as u64)
 }

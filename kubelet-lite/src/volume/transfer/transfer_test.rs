@@ -8,6 +8,7 @@ use std::path::Path;
 use tar::{EntryType, Header};
 
 use super::{Archive, Content, Directory, Owner, Unpacker};
+use crate::runtime::host::kernel::{self, Mounting};
 use crate::runtime::host::user_namespace::Ids;
 
 fn volume(parent: &Path, name: &str) -> Directory {
@@ -210,5 +211,50 @@ fn no_large_file_is_written_through_a_link() -> io::Result<()> {
     stream.append_data(&mut header, "volume/out/file", &vec![1_u8; 1 << 20][..])?;
     assert!(volume(parent.path(), "pvc-a").restore(&mut &stream.into_inner()?[..]).is_err());
     assert!(names(outside.path()).is_empty());
+    Ok(())
+}
+
+#[test]
+fn extended_attributes_come_back_whatever_their_bytes() -> io::Result<()> {
+    let parent = tempfile::tempdir_in("/var/tmp")?;
+    let [from, to] = ["pvc-from", "pvc-to"].map(|name| parent.path().join(name));
+    let long = "n".repeat(200);
+    fs::create_dir(&from)?;
+    fs::write(from.join(&long), "content")?;
+    let attributes = [("", "user.a", &b""[..]), (long.as_str(), "user.b =%\n", b"\n\0\xff")];
+    for (file, name, value) in attributes {
+        xattr::set(from.join(file), name, value)?;
+    }
+    volume(parent.path(), "pvc-to").restore(&mut &saved(parent.path(), "pvc-from")?[..])?;
+    for (file, name, value) in attributes {
+        assert_eq!(xattr::get(to.join(file), name)?.as_deref(), Some(value), "{name}");
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_directory_of_the_host_is_made_or_filled_as_a_mount_point() -> io::Result<()> {
+    tests::require_root();
+    let parent = tempfile::tempdir()?;
+    fs::create_dir(parent.path().join("pvc-a"))?;
+    fs::write(parent.path().join("pvc-a/file"), "saved")?;
+    let stream = saved(parent.path(), "pvc-a")?;
+    let missing = parent.path().join("srv/data");
+    Directory::on_host(&missing).restore(&mut &stream[..])?;
+    assert_eq!(names(base::file::parent(&missing)), ["data"]);
+    assert_eq!(names(&missing), ["file"]);
+
+    let disk = parent.path().join("disk");
+    fs::create_dir(&disk)?;
+    kernel::mount(&disk, Mounting::Tmpfs { options: "size=1m" })?;
+    fs::create_dir(disk.join("lost+found"))?;
+    let outcomes = [(); 2].map(|()| {
+        Directory::on_host(&disk).restore(&mut &stream[..]).map_err(|error| error.kind())
+    });
+    let found = names(&disk);
+    kernel::detach(&disk)?;
+    assert_eq!(outcomes, [Ok(()), Err(ErrorKind::DirectoryNotEmpty)]);
+    assert_eq!(found, ["file", "lost+found"]);
     Ok(())
 }

@@ -10,6 +10,7 @@ use std::path::{Component, Path};
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 use tar::{Entry, EntryType, Header};
 
+use super::item::Attribute;
 use super::sparse;
 use crate::runtime::host::user_namespace::Ids;
 
@@ -21,6 +22,7 @@ pub struct Unpacker {
     groups: Ids,
     is_root: bool,
     lost_owners: u64,
+    lost_attributes: u64,
 }
 
 impl Default for Unpacker {
@@ -31,12 +33,23 @@ impl Default for Unpacker {
 
 impl Unpacker {
     pub(super) fn with_ids(users: Ids, groups: Ids) -> Self {
-        Self { users, groups, is_root: nix::unistd::geteuid().is_root(), lost_owners: 0 }
+        Self {
+            users,
+            groups,
+            is_root: nix::unistd::geteuid().is_root(),
+            lost_owners: 0,
+            lost_attributes: 0,
+        }
     }
 
     /// The number of entries whose owner or group has no ID in this user namespace. They got those of the process.
     pub fn lost_owners(&self) -> u64 {
         self.lost_owners
+    }
+
+    /// The number of extended attributes that the file system has refused, or that this process may not set.
+    pub fn lost_attributes(&self) -> u64 {
+        self.lost_attributes
     }
 
     /// Unpacks an entry below `root`. A directory's content must come first, or it would change the directory's time.
@@ -48,6 +61,7 @@ impl Unpacker {
             entry.unpack_in(root)?
         };
         let kind = entry.header().entry_type();
+        let attributes = Attribute::all_of(&mut entry)?;
         let name = entry.path()?;
         let mut path = root.to_owned();
         path.extend(name.components().filter(|part| matches!(part, Component::Normal(_))));
@@ -59,6 +73,10 @@ impl Unpacker {
                 let message = format!("cannot set the owner of {}: {error}", name.display());
                 io::Error::new(error.kind(), message)
             })?;
+        }
+        // After the owner, whose change clears a file's capabilities.
+        for Attribute { name, value } in attributes {
+            self.lost_attributes += u64::from(xattr::set(&path, name, &value).is_err());
         }
         if kind.is_dir() {
             set_time(&path, entry.header())?;

@@ -33,9 +33,10 @@ fn node_of(identity: &Identity) -> Option<&str> {
     identity.user.strip_prefix("system:node:").filter(|_| identity.is_in("system:nodes"))
 }
 
-/// True for a volume of the built-in provisioner on this node, whose kubelet reads it before it deletes the data.
+/// True for a volume whose files lie on this node. Its kubelet reads it before it saves or deletes them.
 fn holds(node: &str, volume: &Value) -> bool {
-    objects::local_volume::host(volume) == Some(node)
+    objects::local_volume::host(volume).or_else(|| objects::local_volume::pinned_node(volume))
+        == Some(node)
 }
 
 /// The object, if a name occurs in it. That test saves parsing most.

@@ -4,6 +4,7 @@ pub mod dbus;
 pub mod disk;
 pub mod kernel;
 pub mod mounts;
+pub mod processes;
 pub mod rotation;
 pub mod tree;
 pub mod untrusted;

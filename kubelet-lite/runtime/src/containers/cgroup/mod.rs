@@ -198,6 +198,18 @@ pub(crate) fn kill_all(path: &str) {
     for pid in processes(path) {
         let _ = kill(pid, Signal::SIGKILL);
     }
+    // On v1, a process that a killed node has left paused would never end.
+    if !is_unified()
+        && let Some(file) = freezer(path)
+    {
+        let _ = fs::write(file, "THAWED");
+    }
+}
+
+/// The file that pauses a group, if it has one.
+pub(crate) fn freezer(path: &str) -> Option<PathBuf> {
+    let name = if is_unified() { "cgroup.freeze" } else { "freezer.state" };
+    Some(running::file(path, name)).filter(|file| file.exists())
 }
 
 /// Processes in a group and below it, in any hierarchy.

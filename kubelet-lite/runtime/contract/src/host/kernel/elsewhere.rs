@@ -42,3 +42,15 @@ pub fn watch(_: &Path) -> io::Result<OwnedFd> {
 pub fn receive(_: &impl AsRawFd, _: &mut [u8]) -> io::Result<(usize, Option<OwnedFd>)> {
     Err(Errno::NOSYS.into())
 }
+
+pub fn clone_file(_: &File, _: &File) -> io::Result<()> {
+    Err(Errno::NOSYS.into())
+}
+
+pub fn copy_range(_: &File, _: u64, _: &File, _: u64, _: u64) -> io::Result<u64> {
+    Err(Errno::NOSYS.into())
+}
+
+pub fn is_in_memory(_: &File) -> bool {
+    false
+}

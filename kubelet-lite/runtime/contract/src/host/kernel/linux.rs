@@ -7,6 +7,7 @@ use std::path::Path;
 
 use nix::mount::{MntFlags, MsFlags, umount2};
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
+use nix::sys::statfs::{TMPFS_MAGIC, fstatfs};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use rustix::fs::{AtFlags, Gid, Mode, OFlags, ResolveFlags, chownat, openat};
 use rustix::io::Errno;
@@ -130,4 +131,26 @@ pub fn receive(socket: &impl AsRawFd, bytes: &mut [u8]) -> io::Result<(usize, Op
         }
     }
     Ok((received.bytes, last))
+}
+
+/// Makes `to` share all blocks of `from`. Fails on a file system without clones.
+pub fn clone_file(from: &File, to: &File) -> io::Result<()> {
+    Ok(rustix::fs::ioctl_ficlone(to, from)?)
+}
+
+/// Clones or else copies up to `length` bytes between two offsets, and returns their number.
+pub fn copy_range(
+    from: &File,
+    mut source: u64,
+    to: &File,
+    mut target: u64,
+    length: u64,
+) -> io::Result<u64> {
+    let length = usize::try_from(length).unwrap_or(usize::MAX);
+    Ok(rustix::fs::copy_file_range(from, Some(&mut source), to, Some(&mut target), length)? as u64)
+}
+
+/// True for a file on tmpfs.
+pub fn is_in_memory(file: &File) -> bool {
+    fstatfs(file).is_ok_and(|found| found.filesystem_type() == TMPFS_MAGIC)
 }
