@@ -5,12 +5,12 @@ use tests::{Cluster, Shell, Up, eventually};
 
 use crate::pod_network::{Joined, kubectl, running, shows};
 
-fn start(shell: &Shell) -> Cluster {
+pub fn start(shell: &Shell) -> Cluster {
     Up::containers().on_all_addresses().start_in(&shell.home().join("data"))
 }
 
 /// A pod and its claim at /d, both with this name. Returns the volume's name.
-fn start_pod(cluster: &Cluster, name: &str, selector: Value) -> String {
+pub fn start_pod(cluster: &Cluster, name: &str, selector: Value) -> String {
     let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {
@@ -69,12 +69,9 @@ fn another_nodes_volume_is_saved_and_comes_back_unless_it_has_files() {
 
     second.kubelet = None;
     shell.ok(&format!("rm -r {volume}"));
-    shell.refuses("coracle backup new --volumes", "default/db on node second cannot be read");
-    assert!(
-        shell
-            .ok("test ! -e new; coracle backup new --volumes --allow-incomplete")
-            .ends_with("incomplete")
-    );
+    shell.refuses("coracle backup new", "default/db on node second cannot be read");
+    shell.ok("tar tf new store.db");
+    assert!(shell.ok("coracle backup new --allow-incomplete").ends_with("incomplete"));
     shell.refuses("coracle restore file --volumes", "cannot restore the volume of default/db");
     second.start();
     shows("has no directory", || shell.run("coracle backup new --volumes").stderr);
@@ -114,7 +111,7 @@ fn a_deleted_nodes_shared_volume_goes_to_a_node_that_finds_its_data() {
 
     shell.ok("test ! -e nfs && mv away nfs");
     shows("TakenOver", || kubectl(&cluster, "get events -A").ok());
-    shell.ok("coracle backup file --volumes");
+    shell.ok("coracle backup file");
     assert_eq!(shell.ok("tar xOf file --wildcards '*/rows'"), "saved");
     kubectl(&cluster, "delete pvc/db").ok();
     eventually("the end of the volume", || kubectl(&cluster, "get pv -oname").ok().is_empty());
@@ -126,7 +123,7 @@ fn a_restored_copy_waits_for_its_volume_unless_an_earlier_release_has_run_it() {
     let shell = Shell::new().with_data_dir("data");
     let mut original = start(&shell);
     let name = start_pod(&original, "db", json!({}));
-    shell.ok(&format!("echo first >data/volumes/{name}/rows; coracle backup file"));
+    shell.ok(&format!("echo first >data/volumes/{name}/rows; coracle backup file --no-volumes"));
     original.stop().ok();
     let said = shell.ok("coracle restore file --data-dir copy 2>&1");
     assert!(said.contains("default/db") && said.contains("has no data in"), "{said}");
@@ -201,7 +198,7 @@ fn post_hooks_run_after_a_backup_a_failure_and_a_signal() {
     pre("touch /d/frozen; cat /missing");
     shell.refuses("coracle backup new --volumes", "the pre hook of pod default/db has failed");
     assert_eq!(marks(), "thawed");
-    shell.ok("test ! -e new; coracle backup new --volumes --no-hooks");
+    shell.ok(&format!("tar tf new {volume}/; coracle backup new --no-hooks"));
     assert_eq!(marks(), "");
     pre("touch /d/frozen; sleep 100");
     annotate("pre/timeout", "5s");

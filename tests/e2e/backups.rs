@@ -112,33 +112,52 @@ fn earlier_backups_open_and_their_repository_keeps_its_history() {
 }
 
 #[test]
-fn a_backup_says_that_it_leaves_out_the_files_of_volumes() {
+fn a_backup_names_the_claims_that_it_lacks_and_replaces_no_complete_one() {
     let shell = Shell::new();
-    let notes = |line: &str| {
-        let answer = shell.run(&format!("coracle {line}"));
-        assert!(answer.succeeded() && !answer.stdout.contains("adds them"), "{answer:?}");
-        answer.stderr
-    };
-    let create = |name: &str, provisioner: &str| {
+    let create = |name: &str, provisioner: &str, source: serde_json::Value| {
         let own = serde_json::json!({"key": "kubernetes.io/hostname", "operator": "In", "values": ["away"]});
-        let volume = serde_json::json!({"apiVersion": "v1", "kind": "PersistentVolume",
-            "metadata": {"name": name, "annotations": {"pv.kubernetes.io/provisioned-by": provisioner}},
-            "spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Mi"}, "hostPath": {"path": "/v"},
-                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [own]}]}}}});
-        shell.ok(&format!("echo '{volume}' | kubectl create -f -"));
+        let size = serde_json::json!({"storage": "1Mi"});
+        let mut volume = serde_json::json!({"apiVersion": "v1", "kind": "PersistentVolume",
+            "metadata": {"name": format!("pvc-{name}"), "annotations": {"pv.kubernetes.io/provisioned-by": provisioner}},
+            "spec": source});
+        volume["spec"]["accessModes"] = serde_json::json!(["ReadWriteOnce"]);
+        volume["spec"]["capacity"] = size.clone();
+        volume["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
+        volume["spec"]["nodeAffinity"] =
+            serde_json::json!({"required": {"nodeSelectorTerms": [{"matchExpressions": [own]}]}});
+        let claim = serde_json::json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": size},
+                "storageClassName": "", "volumeName": format!("pvc-{name}")}});
+        shell.ok(&format!(
+            "echo '{volume}{claim}' | kubectl create -f -; kubectl wait pv/pvc-{name} --for=jsonpath={{.status.phase}}=Bound"
+        ));
     };
     shell.ok("coracle up -d --runtime none");
-    create("foreign", "example.com/disks");
-    assert!(!notes("backup file").contains("adds them"));
-    create("local", "rancher.io/local-path");
-    for line in ["backup file", "backup --repository series"] {
-        let said = notes(line);
-        assert!(said.contains("the files of 1 volume are not in this backup; --volumes"), "{said}");
+    create(
+        "foreign",
+        "example.com",
+        serde_json::json!({"csi": {"driver": "example.com", "volumeHandle": "1"}}),
+    );
+    let said = shell.ok("coracle backup file 2>&1; cp file complete");
+    assert!(said.contains("by other means: default/foreign (example.com)"), "{said}");
+
+    create(
+        "local",
+        "coracle.io/local-path",
+        serde_json::json!({"hostPath": {"path": "/v/pvc-local"}}),
+    );
+    for place in ["file", "--repository series"] {
+        shell.refuses(
+            &format!("coracle backup {place}"),
+            "default/local on node away cannot be read",
+        );
     }
-    assert!(!notes("backup whole --volumes --allow-incomplete").contains("adds them"));
-    let install = "install --print backup --repository series --every 1h";
-    assert!(notes(install).contains("--volumes adds them"));
-    assert!(!notes(&format!("{install} --volumes")).contains("adds them"));
+    shell.ok("cmp file complete; coracle backup ls --repository series | grep incomplete");
+    shell.refuses("coracle backup verify file.incomplete", "default/local");
+    shell.ok("coracle backup file --no-volumes; kubectl annotate pvc local coracle.io/backup=false; coracle backup file");
+
+    // A released volume of a deleted node is no gap.
+    shell.ok("kubectl delete pvc local; kubectl wait pv/pvc-local --for=jsonpath={.status.phase}=Released; coracle backup file");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod admission;
 mod advice;
+mod backup_instant;
 mod backup_opening;
 mod backup_volumes;
 mod backups;

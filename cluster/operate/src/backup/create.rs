@@ -1,6 +1,6 @@
 //! The content of a backup.
 
-use std::io::Write;
+use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use anyhow::{Context, bail};
@@ -209,15 +209,15 @@ impl Backup {
         Ok(())
     }
 
-    /// Refuses a place that lacks the room for this backup before its compression.
+    /// Refuses a place that lacks the room for this backup before its compression. The error is [`Setbacks`] if it has
+    /// room without the largest volumes.
     pub fn require_room(&self, room: &Room) -> anyhow::Result<()> {
-        let bytes = measure_bytes(self.scratch.path()) + self.volumes.bytes() + self.images.bytes();
-        room.require(bytes).with_context(|| {
-            format!(
-                "the backup may take {}; choose another disk, or leave out volumes or images",
-                output::size(bytes)
-            )
-        })
+        let rest =
+            measure_bytes(self.scratch.path()) + self.images.bytes() + self.volumes.loose_bytes();
+        room.require(rest).with_context(|| {
+            format!("the backup may take {}; choose another disk", output::size(rest))
+        })?;
+        Ok(self.volumes.require_room(&mut |bytes| room.require(rest + bytes))?)
     }
 
     /// A lasting secret of the cluster. Without its key for tokens, that of one backup.
@@ -232,7 +232,12 @@ impl Backup {
         let mut counted = progress.count(output);
         let mut output = Output::new(&mut counted, room);
         let written = self.add_all(Archive::new(&mut output), &progress);
-        output.failure.map_or(written, |failure| Err(failure.into()))
+        let Some(failure) = output.failure else { return written };
+        if room.is_some() && failure.kind() == ErrorKind::StorageFull {
+            // The objects and keys may still fit.
+            self.volumes.require_room(&mut |_| Err(io::Error::other(failure.to_string())))?;
+        }
+        Err(failure.into())
     }
 
     fn add_all(&self, mut archive: Archive<'_>, progress: &Progress) -> anyhow::Result<()> {

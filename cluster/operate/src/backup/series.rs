@@ -15,6 +15,8 @@ use crate::repository::{Location, Repository, Sealing, Writer, names};
 
 /// Longest pause after a scheduled backup has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// With less room than this, a backup that has failed removes its chunks. Otherwise the next one uses them.
+const SCARCE_BYTES: u64 = 64 << 20;
 
 pub struct Series<'a> {
     pub cluster: &'a Cluster,
@@ -115,16 +117,15 @@ impl Series<'_> {
             backup.volumes.inventory.clone(),
         );
         let write = |output: &mut dyn std::io::Write| backup.write(output, room.as_ref());
-        let index = repository
-            .save(&name, &content, &lineage, sealing.as_ref(), &write)
-            .inspect_err(|error| {
-                let is_full = error
-                    .downcast_ref::<std::io::Error>()
-                    .is_some_and(|error| error.kind() == std::io::ErrorKind::StorageFull);
-                if is_full && let Err(error) = repository.remove_unused_chunks() {
-                    tracing::warn!("the chunks of the failed backup stay: {error:#}");
-                }
-            })?;
+        let saved = repository.save(&name, &content, &lineage, sealing.as_ref(), &write);
+        // They have taken the room that the next attempt needs.
+        if saved.is_err()
+            && room.as_ref().is_some_and(|room| room.require(SCARCE_BYTES).is_err())
+            && let Err(error) = repository.remove_unused_chunks()
+        {
+            tracing::warn!("the chunks of the failed backup stay: {error:#}");
+        }
+        let index = saved?;
         println!("saved {name} ({} added): {content}", output::size(index.added));
         if !lines.0.is_empty() && lines.head(lineage.line).is_none() {
             eprintln!(

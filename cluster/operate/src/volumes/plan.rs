@@ -1,11 +1,13 @@
 //! The volumes of a backup that is being made: where each lies, who reads it, and which are lacking.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
+use base::order::Order;
 use kubelet_lite::volume::transfer::{Content, Measurement, measure_bytes};
 use local::data_dir::volumes::{Deed, Location, OFFERED_AT};
 use local::data_dir::{self, VOLUMES};
@@ -318,10 +320,27 @@ impl Plan {
         self.sources.iter().filter(|source| source.path.is_none()).count()
     }
 
-    /// The bytes that the volumes have on their disks.
-    pub fn bytes(&self) -> u64 {
-        let loose = self.loose.values().map(|path| measure_bytes(path));
-        loose.chain(self.sources.iter().map(|source| source.bytes)).sum()
+    pub fn loose_bytes(&self) -> u64 {
+        self.loose.values().map(|path| measure_bytes(path)).sum()
+    }
+
+    /// Gives up the volumes whose bytes `require` refuses in addition to those of the smaller ones.
+    pub fn require_room(
+        &self,
+        require: &mut dyn FnMut(u64) -> io::Result<()>,
+    ) -> Result<(), Setbacks> {
+        let mut sources: Vec<&Source> = self.sources.iter().collect();
+        sources.order_by_key(|source| source.bytes);
+        let mut setbacks = Setbacks::default();
+        let mut sum = 0;
+        for Source { volume, bytes, .. } in sources {
+            sum += bytes;
+            if let Err(error) = require(sum) {
+                let reason = format!("{volume} is not saved, since {error}");
+                setbacks.0.insert(volume.directory.clone(), Setback::Failed(reason));
+            }
+        }
+        if setbacks.0.is_empty() { Ok(()) } else { Err(setbacks) }
     }
 
     /// The way out of a gap that stays.

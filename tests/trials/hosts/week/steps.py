@@ -140,7 +140,7 @@ def _back_up(server: Server, backup: Path) -> None:
     # The manual says to stop a database first.
     server.kubectl("scale", "statefulset/postgres", "--replicas=0")
     eventually("the end of PostgreSQL", lambda: not server.get("pods", "--selector=app=postgres")["items"])
-    server.root(f"coracle backup cluster.tar.gz --volumes --images --data-dir {DATA_DIR}")
+    server.root(f"coracle backup cluster.tar.gz --data-dir {DATA_DIR}")
     server.root("coracle backup verify cluster.tar.gz")
     with backup.open("wb") as file:
         backup.chmod(0o600)
