@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tests::{Cluster, Containerd, Shell, Up, as_nobody, built, eventually, give_to_nobody, run};
 
 use crate::backup_volumes::{start, start_pod};
-use crate::pod_network::kubectl;
+use crate::pod_network::{Joined, kubectl};
 use crate::rootless::{Installed, prepare_host};
 
 /// At any instant, the first journal has as many records as the second, or one more.
@@ -56,7 +56,7 @@ fn back_up_a_ledger(cluster: &Cluster, binary: &std::path::Path, shell: fn() -> 
     let [first, second] =
         ["a", "b"].map(|name| cluster.field(&["pvc", name], "{.spec.volumeName}"));
     let script = format!(
-        "$0 backup file >&2; for name in {first} {second}; do tar xOf file data/volumes/$name/journal | wc -c; done"
+        "$0 backup file >&2; for name in {first} {second}; do tar xOf file --wildcards \"*/$name/journal\" | wc -c; done"
     );
     let mut former = 0;
     for _ in 0..3 {
@@ -78,6 +78,16 @@ fn back_up_a_ledger(cluster: &Cluster, binary: &std::path::Path, shell: fn() -> 
 fn the_volumes_of_a_pod_are_saved_as_of_one_instant() {
     tests::isolate_run();
     back_up_a_ledger(&Up::containers().start(), &built("coracle"), || Command::new("sh"));
+}
+
+#[test]
+fn the_pods_of_another_node_are_paused_too() {
+    let shell = Shell::new().with_data_dir("data");
+    let cluster = start(&shell);
+    let mut second = Joined::new(&cluster);
+    second.start();
+    kubectl(&cluster, "cordon -l kubernetes.io/hostname!=second").ok();
+    back_up_a_ledger(&cluster, &built("coracle"), || Command::new("sh"));
 }
 
 #[test]

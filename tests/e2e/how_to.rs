@@ -153,6 +153,7 @@ pages! {
     controller_report damaged_store dashboard debug_pods dns encrypt_secrets faults gateway
     hardening high_availability hollow_pods https ingress inspect_a_cluster joining kubeadm
     load_balancers local_registry manage_clusters monitoring network_policies nodes other_systems
-    own_images parts_alone pod_certificates pod_network registries replace_a_server runtimes
-    small_machines stand_in_for_kind storage store test_clock test_clusters undo without_root
+    own_images parts_alone pod_certificates pod_network prepared_cluster registries
+    replace_a_server runtimes small_machines stand_in_for_kind storage store test_clock
+    test_clusters undo without_root
 }

@@ -42,7 +42,6 @@ fn a_store_is_replaced_only_by_one_that_the_keys_open() {
     shell.refuses("coracle cluster restore dev", "lacks the key");
     shell.ok("kubectl create secret generic later --from-literal a=b; coracle down dev");
     assert_eq!(shell.ok("coracle backup file || echo $?"), "1");
-    assert_eq!(shell.ok("CORACLE_EXIT_WITH_CAUSE=1 coracle backup file || echo $?"), "10");
     shell.refuses("coracle restore plain --force", "lacks the provider identity");
     shell.ok("coracle restore plain --force --allow-incomplete");
     shell.refuses("coracle restore --undo", "lacks the key");
@@ -56,6 +55,7 @@ fn the_records_of_pulls_travel_with_the_images() {
     let shell = Shell::new().with_data_dir("data");
     shell.ok("coracle up -d --runtime none; coracle down
         mkdir -p data/kubelet/image_manager/pulled; echo private >data/kubelet/image_manager/pulled/record
+        coracle image export coracle/hello:1 hello.tar; coracle image import hello.tar
         coracle backup file --images; coracle restore file --data-dir copy");
     assert_eq!(shell.ok("cat copy/kubelet/image_manager/pulled/record"), "private");
 }

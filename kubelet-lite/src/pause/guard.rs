@@ -3,6 +3,8 @@
 use std::fs;
 use std::io;
 use std::path::PathBuf;
+use std::sync::mpsc;
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -26,10 +28,27 @@ static TURN: Semaphore = Semaphore::const_new(1);
 /// paused, for a start after a crash. The holder asks [`Self::is_over_limit`] as it works, and waits for no network.
 pub struct Pause {
     writers: Writers,
-    frozen: Option<Frozen>,
+    watchdog: Option<Watchdog>,
     note: PathBuf,
     begun: Instant,
     _turn: SemaphorePermit<'static>,
+}
+
+/// A thread that resumes the pods at the limit, also if the holder of the pause hangs on a disk.
+struct Watchdog {
+    end: mpsc::Sender<()>,
+    thread: JoinHandle<()>,
+}
+
+impl Watchdog {
+    fn start(frozen: Frozen) -> io::Result<Self> {
+        let (end, ended) = mpsc::channel();
+        let thread = std::thread::Builder::new().name("pause".to_owned()).spawn(move || {
+            let _ = ended.recv_timeout(MAX_PAUSE);
+            drop(frozen);
+        })?;
+        Ok(Self { end, thread })
+    }
 }
 
 impl Pause {
@@ -53,7 +72,7 @@ impl Pause {
             .filter_map(|writer| writer.handle.as_ref())
             .for_each(|handle| handle.toggle_pause());
         let note = node.layout.pause_note();
-        let mut pause = Self { writers, frozen: None, note, begun: Instant::now(), _turn: turn };
+        let mut pause = Self { writers, watchdog: None, note, begun: Instant::now(), _turn: turn };
         // Names take no blocks, so a full disk has room for them.
         fs::create_dir_all(&pause.note)?;
         for writer in &pause.writers.0 {
@@ -61,10 +80,11 @@ impl Pause {
         }
         let pods: Vec<&PodProcesses> =
             pause.writers.0.iter().map(|writer| &writer.processes).collect();
-        pause.frozen = Some(Frozen::new(&pods)?);
+        pause.watchdog = Some(Watchdog::start(Frozen::new(&pods)?)?);
         Ok(pause)
     }
 
+    /// True if the pods may run again.
     pub fn is_over_limit(&self) -> bool {
         self.begun.elapsed() > MAX_PAUSE
     }
@@ -76,7 +96,10 @@ impl Pause {
 
 impl Drop for Pause {
     fn drop(&mut self) {
-        self.frozen = None;
+        if let Some(Watchdog { end, thread }) = self.watchdog.take() {
+            drop(end);
+            let _ = thread.join();
+        }
         for handle in self.writers.0.iter().filter_map(|writer| writer.handle.as_ref()) {
             handle.toggle_pause();
             let milliseconds = self.begun.elapsed().as_millis();

@@ -9,27 +9,30 @@ use rustix::io::Errno;
 use super::freezer::pids;
 use crate::runtime::host::processes::PodProcesses;
 
-/// The inodes of shared, writable mappings. Btrfs and overlayfs list other devices for them than `stat` does.
-pub enum MappedFiles {
-    Inodes(HashSet<u64>),
-    /// The mappings of a process cannot be read.
-    Unknown,
+/// The files that had a shared, writable mapping at some moment.
+pub struct MappedFiles {
+    /// `None` if the mappings of a process cannot be read. Btrfs and overlayfs list other devices than `stat` does.
+    inodes: Option<HashSet<u64>>,
+    /// Unix time. A write through a later mapping gives its file a later time of change.
+    pub read_at: i64,
 }
 
 impl MappedFiles {
+    pub fn new(inodes: Option<HashSet<u64>>) -> Self {
+        Self { inodes, read_at: jiff::Timestamp::now().as_second() }
+    }
+
     /// Blocks.
     pub(super) fn read<'a>(mut pods: impl Iterator<Item = &'a PodProcesses>) -> Self {
+        let unknown = Self::new(None);
         let mut inodes = HashSet::new();
         let read = pods
             .try_for_each(|pod| pids(pod)?.into_iter().try_for_each(|pid| add(pid, &mut inodes)));
-        read.map_or(Self::Unknown, |()| Self::Inodes(inodes))
+        Self { inodes: read.is_ok().then_some(inodes), ..unknown }
     }
 
     pub fn may_have(&self, inode: u64) -> bool {
-        match self {
-            Self::Inodes(inodes) => inodes.contains(&inode),
-            Self::Unknown => true,
-        }
+        self.inodes.as_ref().is_none_or(|inodes| inodes.contains(&inode))
     }
 }
 

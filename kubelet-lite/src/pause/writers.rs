@@ -58,6 +58,10 @@ impl Writers {
 }
 
 fn writes_to(layout: &Layout, uid: &str, pod: Option<&Pod>, paths: &[PathBuf]) -> io::Result<bool> {
+    // A pod that has a directory above the volumes is the host's own agent, which must not stand still.
+    let is_inside = |used: &Path| {
+        used.canonicalize().is_ok_and(|real| paths.iter().any(|path| real.starts_with(path)))
+    };
     let links = layout.volume_links(uid);
     for name in base::file::list(&links)? {
         let volume =
@@ -66,21 +70,19 @@ fn writes_to(layout: &Layout, uid: &str, pod: Option<&Pod>, paths: &[PathBuf]) -
             continue;
         }
         // Mounts of NFS and CSI lie among the node's files, and a look at them may hang.
-        let target =
-            links.join(name).read_link().ok().filter(|target| !target.starts_with(layout.root()));
-        if let Some(target) = target.and_then(|target| target.canonicalize().ok())
-            && paths.iter().any(|path| target.starts_with(path) || path.starts_with(&target))
+        let is_mount = |target: &PathBuf| {
+            target.starts_with(layout.pods()) || target.starts_with(layout.plugins())
+        };
+        if links.join(name).read_link().is_ok_and(|target| !is_mount(&target) && is_inside(&target))
         {
             return Ok(true);
         }
     }
-    // A pod that has a directory above the volumes is the host's own agent, which must not stand still.
-    let is_inside = |pod: &Pod, volume: &Volume| {
-        let named = volume.host_path.as_ref().filter(|_| is_writable(pod, volume));
-        let real = named.and_then(|named| Path::new(&named.path).canonicalize().ok());
-        real.is_some_and(|real| paths.iter().any(|path| real.starts_with(path)))
+    let names_it = |pod: &Pod, volume: &Volume| {
+        is_writable(pod, volume)
+            && volume.host_path.as_ref().is_some_and(|named| is_inside(Path::new(&named.path)))
     };
-    Ok(pod.is_some_and(|pod| pod.spec.volumes.iter().any(|volume| is_inside(pod, volume))))
+    Ok(pod.is_some_and(|pod| pod.spec.volumes.iter().any(|volume| names_it(pod, volume))))
 }
 
 fn is_writable(pod: &Pod, volume: &Volume) -> bool {

@@ -25,6 +25,7 @@ use crate::kubelet::NodeHandle;
 use crate::rest;
 use crate::volume::bin::Bin;
 use crate::volume::bin_space;
+use crate::volume::disks::Disks;
 use crate::volume::transfer::{
     self, Archive, Content, Directory, HOST_PATH_PREFIX, Measurement, Method, Owner, VOLUME,
 };
@@ -65,7 +66,7 @@ async fn find(
         let path = object.and_then(|object| disks.path_on_host(&object));
         let path =
             path.ok_or_else(|| refusal("this node has no such volume, or no pod that uses it"))?;
-        return Ok(Some(blocking(move || Directory::on_host(&path)).await));
+        return blocking(move || on_host(&disks, &path, access)).await.map(Some).map_err(failure);
     }
     let volumes = volumes(nodes, headers)?;
     let plain = Directory::new(&volumes, name)
@@ -79,7 +80,7 @@ async fn find(
             && local_volumes::locate(&volumes, volume)? == Location::Unmanaged
             && let Some(path) = object.and_then(|object| disks.path_on_host(&object))
         {
-            return Ok(Some(Directory::on_host(&path)));
+            return on_host(&disks, &path, access).map(Some);
         }
         if let Some(volume) = volume
             && let Some(deed) = volume.deed()
@@ -94,6 +95,13 @@ async fn find(
         Ok(Some(deed.as_ref().map_or(plain, Directory::on_disk)))
     });
     found.await.map_err(failure)
+}
+
+fn on_host(disks: &Disks, path: &std::path::Path, access: Access) -> io::Result<Directory> {
+    if access == Access::Write {
+        disks.require_fillable(path)?;
+    }
+    Ok(Directory::on_host(path))
 }
 
 /// The PersistentVolume with which `name` begins.
@@ -143,7 +151,7 @@ pub(super) async fn measure(
     Path(name): Path<String>,
 ) -> Result<Json<Measurement>, Refusal> {
     let Some(directory) = find(&nodes, &headers, &name, Access::Read).await? else {
-        return Ok(Json(Measurement { content: Content::Missing, bytes: 0 }));
+        return Ok(Json(Measurement { content: Content::Missing, bytes: 0, obstacle: None }));
     };
     let node = nodes.addressed(&headers)?.clone();
     blocking(move || transfer::measure(&node, &directory)).await.map(Json).map_err(failure)
@@ -161,8 +169,11 @@ pub(super) async fn save(
         directories
             .push(find(&nodes, &headers, name, Access::Read).await?.ok_or_else(no_directory)?);
     }
-    let method =
-        if query.as_deref() == Some("copy=true") { Method::Copy } else { Method::CopyIfInUse };
+    let method = match query.as_deref() {
+        Some("copy=true") => Method::Copy,
+        Some("copy=false") => Method::Read,
+        _ => Method::CopyIfInUse,
+    };
     let node = nodes.addressed(&headers)?.clone();
     stream(names, move |output| transfer::save(&node, &directories, method, output))
 }

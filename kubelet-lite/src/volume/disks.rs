@@ -42,6 +42,17 @@ impl Disks {
         Some(self.mounts.on_host(Path::new(object.path()?)))
     }
 
+    /// Refuses to restore into a directory of the host that the original of this copy may use, or on an unmounted disk.
+    pub fn require_fillable(&self, path: &Path) -> io::Result<()> {
+        if self.confinement.as_ref().is_some_and(|copy| copy.is_shared(path)) {
+            return Err(io::Error::other(format!(
+                "this cluster is a copy, and its original may use {}",
+                path.display()
+            )));
+        }
+        local_volumes::mounts::require_present(path)
+    }
+
     /// True in a copy of a cluster whose original may use that place.
     fn is_denied(&self, volumes: &Path, deed: &Deed) -> bool {
         self.confinement.as_ref().is_some_and(|copy| copy.is_shared(&deed.data()))

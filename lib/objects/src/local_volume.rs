@@ -41,11 +41,13 @@ pub fn host(volume: &Value) -> Option<&str> {
 
 /// The node to whose name the affinity of a `hostPath` or `local` PersistentVolume ties it, whoever has made it.
 pub fn pinned_node(volume: &Value) -> Option<&str> {
-    let term =
-        volume.pointer("/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0")?;
-    let is_by_name =
-        text(term, "key") == "kubernetes.io/hostname" && text(term, "operator") == "In";
-    term.pointer("/values/0")?.as_str().filter(|_| is_by_name && home_of(volume).is_some())
+    fn only(list: &Value) -> Option<&Value> {
+        list.as_array().filter(|items| items.len() == 1)?.first()
+    }
+    let term = only(volume.pointer("/spec/nodeAffinity/required/nodeSelectorTerms")?)?;
+    let rule = only(&term["matchExpressions"])?;
+    let is_by_name = rule["key"] == "kubernetes.io/hostname" && rule["operator"] == "In";
+    only(&rule["values"])?.as_str().filter(|_| is_by_name && home_of(volume).is_some())
 }
 
 /// The place of a bound volume's files, from the path that its object names and its annotation [`PATTERN_PATH`].

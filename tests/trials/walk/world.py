@@ -64,7 +64,7 @@ class World:
     def populate(self) -> None:
         _found(self.original)
         _found(self.neighbour)
-        self.copy = self._new_cluster("copy", self.back_up("--volumes").model)
+        self.copy = self._new_cluster("copy", self.back_up().model)
         self.copy.restore(self.backup.file)
         self.copy.first.leave_notes()
         self.check()
@@ -78,7 +78,7 @@ class World:
         file = self.machine.home / f"{self.machine.unique('backup')}.tar.gz"
         self.original.coracle("backup", file, "--images", *flags)
         model = self.original.model
-        self.backup = Backup(file, model if "--volumes" in flags else replace(model, rows=None))
+        self.backup = Backup(file, replace(model, rows=None) if "--no-volumes" in flags else model)
         return self.backup
 
     def succeed(self, cluster: Cluster, model: Model) -> Cluster:

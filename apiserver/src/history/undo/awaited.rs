@@ -83,6 +83,11 @@ impl Awaited {
         }
         let mut rights = Rights::of(call);
         let mut excused = Vec::new();
+        // The restore of a namespace is not run for the workloads that have come since.
+        let is_whole = plan
+            .steps
+            .iter()
+            .any(|step| step.object.resource == "namespaces" && step.task != Task::Skip);
         for (namespace, steps) in by_namespace {
             let mut candidates = consumers(registry, namespace, &steps)?;
             for step in &steps {
@@ -103,7 +108,7 @@ impl Awaited {
                 if candidate.desired == 0 || !rights.may("get", &path_of(&object, "get")).await {
                     continue;
                 }
-                let uses_restored_objects = time.is_none() && !candidate.is_wanted;
+                let uses_restored_objects = time.is_none() && !candidate.is_wanted && !is_whole;
                 let health = health::find(&call.state.journal, &object).await?;
                 if candidate.is_ready
                     || uses_restored_objects

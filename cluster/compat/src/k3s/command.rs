@@ -167,9 +167,10 @@ fn save(cluster: &Path, directory: Option<String>, name: Option<&str>) -> anyhow
     let time = jiff::Timestamp::now().as_second();
     let file = directory.join(format!("{}-{node}-{time}", name.unwrap_or("on-demand")));
     eprintln!(
-        "note: this is a backup for `coracle restore`, and has the cluster's keys unencrypted"
+        "note: this is a backup without volumes for `coracle restore`, and has the cluster's keys unencrypted"
     );
-    exec(on_cluster("backup", cluster)?.arg(file))
+    // As in k3s, it is quick and small, and succeeds while a node is down.
+    exec(on_cluster("backup", cluster)?.args(["--no-volumes", "--no-images"]).arg(file))
 }
 
 fn list(directory: &Path) -> anyhow::Result<()> {

@@ -217,7 +217,7 @@ impl Backup {
         room.require(rest).with_context(|| {
             format!("the backup may take {}; choose another disk", output::size(rest))
         })?;
-        Ok(self.volumes.require_room(&mut |bytes| room.require(rest + bytes))?)
+        Ok(self.volumes.require_room(&mut |bytes| room.require(rest.saturating_add(bytes)))?)
     }
 
     /// A lasting secret of the cluster. Without its key for tokens, that of one backup.

@@ -30,7 +30,7 @@ pub struct Lineage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Inventory {
     pub saved: BTreeSet<String>,
-    /// Those that could not be read, or not as of one instant.
+    /// Those that could not be read, and those of `saved` that are of no single instant.
     pub lacking: BTreeSet<String>,
 }
 
@@ -148,14 +148,15 @@ impl Lines {
         let mut marked = 0;
         let mut surplus = Vec::new();
         let latest = self.backups(line).next_back();
-        let mut lacking =
+        let mut without_sound =
             latest.map(|backup| backup.lineage.volumes.lacking.clone()).unwrap_or_default();
+        let mut without_any = without_sound.clone();
         for backup in self.backups(line).rev() {
-            let volumes = &backup.lineage.volumes;
-            let has_last_copy = lacking
-                .extract_if(.., |uid| volumes.saved.contains(uid) && !volumes.lacking.contains(uid))
-                .count()
-                > 0;
+            let Inventory { saved, lacking } = &backup.lineage.volumes;
+            let last_sound =
+                without_sound.extract_if(.., |uid| saved.contains(uid) && !lacking.contains(uid));
+            let last_of_all = without_any.extract_if(.., |uid| saved.contains(uid));
+            let has_last_copy = last_sound.chain(last_of_all).count() > 0;
             let is_marked = backup.is_incomplete || backup.may_be_behind;
             let is_beyond = sound >= keep.get() || is_marked && marked >= keep.get();
             if is_beyond && !has_last_copy && Some(&backup.name) != head {
@@ -279,9 +280,11 @@ mod tests {
 
     #[test]
     fn the_last_copy_of_a_volume_that_cannot_be_read_stays() {
-        // A small letter is a volume that was saved, and a capital one that is lacking.
+        // A small letter is a volume that was saved, and a capital one that is lacking. A flawed one has both.
         for (inventories, surplus) in [
             (["aB", "aB", "AB", "AB"], "prod:10! prod:30!"),
+            (["aA", "aA", "A", "A"], "prod:10! prod:30!"),
+            (["a", "aA", "A", "A"], "prod:30!"),
             (["aB", "Ab", "AB", "AB"], "prod:30!"),
             (["aB", "AB", "AB", "aB"], "prod:10! prod:20! prod:30!"),
         ] {

@@ -14,9 +14,12 @@ use crate::backup::pull_records;
 /// The entry of a data directory that a merge exchanges.
 pub const INDEX: &str = "runtime/images/index.json";
 
-/// True if both the unpacked backup in `staged` and the data directory have images.
+/// True if both the unpacked backup in `staged` and the data directory have images. A store whose index is damaged goes
+/// aside instead.
 pub fn are_merged(staged: &Path, data_dir: &Path) -> bool {
-    staged.join(IMAGES).exists() && data_dir.join(INDEX).exists()
+    staged.join(IMAGES).exists()
+        && data_dir.join(INDEX).exists()
+        && Store::open(images_path(data_dir)).and_then(|store| store.list()).is_ok()
 }
 
 /// Prepares the exchange of [`INDEX`] if the images are merged. The result has to outlive that exchange.

@@ -95,7 +95,8 @@ impl LostVolumes {
     /// verified.
     pub fn restore(self, source: &Source) -> anyhow::Result<()> {
         let Self { api, streams, volumes, missing, mut failures } = self;
-        let stale = StaleMounts::find(&api, &volumes)?;
+        // Those that start later on a missing volume have the new directory.
+        let mut stale = StaleMounts::find(&api, &missing)?;
         let outcomes = match volumes.is_empty() {
             true => Vec::new(),
             false => source.read(|stream| {
@@ -103,6 +104,9 @@ impl LostVolumes {
                 deliver(&mut progress.count(stream), &streams, &volumes)
             })?,
         };
+        let empty: Vec<Provisioned> =
+            volumes.iter().filter(|volume| !missing.contains(volume)).cloned().collect();
+        stale.extend(StaleMounts::find(&api, &empty)?);
         let mut reasons = Vec::new();
         for volume in &volumes {
             if outcomes.iter().any(|(delivered, _)| *delivered == volume) {

@@ -24,7 +24,7 @@ struct Mount {
 pub struct StaleMounts(Vec<Mount>);
 
 impl StaleMounts {
-    /// Comes before the upload, since the pods that start after it have the new directory.
+    /// A pod that has only just got the new directory is taken too, which costs it a restart.
     pub fn find(api: &Api, volumes: &[Provisioned]) -> anyhow::Result<Self> {
         let mut mounts = Vec::new();
         for volume in volumes {
@@ -43,6 +43,10 @@ impl StaleMounts {
         Ok(Self(mounts))
     }
 
+    pub fn extend(&mut self, others: Self) {
+        self.0.extend(others.0);
+    }
+
     /// Deletes the pods of the `replaced` volumes that a controller makes anew, and warns of the others. Returns the
     /// failures.
     pub fn replace_pods(&self, api: &Api, replaced: &[&Provisioned]) -> Vec<String> {
@@ -56,8 +60,18 @@ impl StaleMounts {
                 continue;
             }
             let shown = format!("pod {namespace}/{name}");
-            if !is_made_anew(pod) {
+            let mut owners = pod.metadata.owner_references.iter().flatten();
+            let controller = owners
+                .find(|owner| owner.controller == Some(true))
+                .map(|owner| owner.kind.as_str());
+            if controller.is_none_or(|kind| kind == "Job") {
                 eprintln!("warning: {shown} sees the restored files only once you create it anew");
+                continue;
+            }
+            if !controller.is_some_and(|kind| REPLACING_KINDS.contains(&kind)) {
+                failures.push(format!(
+                    "{shown} sees the restored files only once its operator makes it anew"
+                ));
                 continue;
             }
             match api.delete(&path) {
@@ -80,13 +94,6 @@ fn has_mounted(pod: &Pod, claim: &str) -> bool {
             .condition("PodReadyToStartContainers")
             .is_some_and(|sandbox| sandbox.status == "True")
         && pod.spec.volumes.iter().any(|volume| volume.claim_name(name) == claim)
-}
-
-fn is_made_anew(pod: &Pod) -> bool {
-    let mut owners = pod.metadata.owner_references.iter().flatten();
-    owners.any(|owner| {
-        owner.controller == Some(true) && REPLACING_KINDS.contains(&owner.kind.as_str())
-    })
 }
 
 #[cfg(test)]

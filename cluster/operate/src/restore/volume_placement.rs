@@ -211,7 +211,14 @@ impl<'a> Placement<'a> {
     /// Without its files, a pod would begin anew on an empty directory.
     fn fill_host_path(&self, volume: &HostPath) -> anyhow::Result<()> {
         let Some(place) = &volume.path else { return Ok(()) };
-        mounts::require_listed(place).with_context(files::cannot("restore", place))?;
+        if self.applicant.origin.copy_of.is_some() {
+            eprintln!(
+                "note: {} stays as it is, since the original of this copy may use it",
+                place.display()
+            );
+            return self.discard(&volume.directory);
+        }
+        mounts::require_present(place).with_context(files::cannot("restore", place))?;
         self.fill(&volume.directory, place, Some(Directory::on_host(place)))
     }
 
@@ -240,6 +247,10 @@ impl<'a> Placement<'a> {
                 place.display()
             ),
         }
+        self.discard(name)
+    }
+
+    fn discard(&self, name: &str) -> anyhow::Result<()> {
         let staged = self.staged.join(name);
         let removed =
             if staged.is_dir() { tree::remove(&staged) } else { std::fs::remove_file(&staged) };

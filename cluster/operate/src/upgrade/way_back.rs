@@ -36,7 +36,7 @@ const LIMITS: [(&str, &str); 13] = [
     ("0.3.0", "routes that another controller's guard has closed are served without it"),
     (
         "0.4.0",
-        "images that clusters have had since the upgrade stay in the user's store after a prune",
+        "a cluster that was copied, or moved to another file system, needs its images imported again",
     ),
 ];
 

@@ -51,14 +51,18 @@ impl Host {
             .map(|(mount, below)| mount.components().chain(below.components()).collect())
     }
 
-    /// The place on the machine of a path that a node's pods name. `None` if this host cannot see it.
+    /// The real place on the machine of a path that a node's pods name. `None` if this host cannot see it.
     pub fn path_on_machine(&self, node: &str, named: &Path) -> Option<PathBuf> {
-        let mounted = self.on_machine(node, named);
-        let mounted =
-            mounted.map(|(mount, below)| mount.components().chain(below.components()).collect());
-        mounted.or_else(|| {
-            (self.roster.isolated.is_none() && self.has_node(node)).then(|| named.to_owned())
-        })
+        let Some((mount, below)) = self.on_machine(node, named) else {
+            return named
+                .canonicalize()
+                .ok()
+                .filter(|_| self.roster.isolated.is_none() && self.has_node(node));
+        };
+        // A link that the node has made there must not lead this host anywhere.
+        let path: PathBuf =
+            mount.canonicalize().ok()?.components().chain(below.components()).collect();
+        path.canonicalize().ok().filter(|real| *real == path)
     }
 
     /// The machine's directory that `--mount` puts around a path of a node, and the rest of that path.

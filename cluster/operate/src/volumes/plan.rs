@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use base::order::Order;
+use container_runtime::containers::leftovers::Shim;
 use kubelet_lite::volume::transfer::{Content, Measurement, measure_bytes};
 use local::data_dir::volumes::{Deed, Location, OFFERED_AT};
 use local::data_dir::{self, VOLUMES};
@@ -17,7 +18,7 @@ use objects::fields::entry;
 use serde::{Deserialize, Serialize};
 
 use super::hook::{self, Group};
-use super::setbacks::Setback;
+use super::setbacks::{Flaw, Setback};
 use super::survey::{ANNOTATION, Candidate, Origin, Survey};
 use super::{Host, Provisioned, Setbacks, Streams};
 use crate::backup::Contents;
@@ -72,6 +73,26 @@ pub(super) struct Source {
     pub is_streamed: bool,
     pub setback: Option<Setback>,
     bytes: u64,
+}
+
+impl Source {
+    /// Skips nothing if it has none.
+    pub fn flaw(&self) -> Flaw {
+        match &self.setback {
+            Some(Setback::Flawed(flaw)) => flaw.clone(),
+            Some(Setback::Changed | Setback::Failed(_)) | None => Flaw::default(),
+        }
+    }
+
+    fn with_obstacle(mut self, obstacle: Option<String>) -> Self {
+        let former = self.flaw();
+        if let Some(obstacle) = obstacle.filter(|_| !former.skips_pause) {
+            let flaw =
+                Flaw { skips_hooks: former.skips_hooks, ..unpaused(&self.volume, &obstacle) };
+            self.setback = Some(Setback::Flawed(flaw));
+        }
+        self
+    }
 }
 
 /// A saved volume whose path means what it says.
@@ -170,15 +191,16 @@ impl Plan {
     ) -> anyhow::Result<Place> {
         let volume = &candidate.volume;
         let on_host = |named: &Path| {
-            let path =
-                host.path_on_machine(&volume.node, named).and_then(|path| path.canonicalize().ok());
+            let path = host.path_on_machine(&volume.node, named);
             Place {
                 is_here: host.has_node(&volume.node),
                 path: path.filter(|path| path.is_dir()),
                 ..Place::default()
             }
         };
-        if let Origin::Pinned(named) | Origin::HostPath(named) = &candidate.origin {
+        if let Origin::Pinned(named) | Origin::HostPath(named) | Origin::Guessed(named) =
+            &candidate.origin
+        {
             return Ok(on_host(named));
         }
         // An entry of that name may be a copy that was left behind.
@@ -247,12 +269,26 @@ impl Plan {
         let is_offered = entry(candidate.object, "metadata.annotations", OFFERED_AT).is_some();
         match (measured, &place.path) {
             (Ok(found), _) if found.content != Content::Missing => {
-                Ok(Some(source(true, found.bytes)))
+                Ok(Some(source(true, found.bytes).with_obstacle(found.obstacle)))
             }
             (_, Some(path)) if self.data_dir.starts_with(path) => {
                 Err(gap(volume, &anyhow!("{} holds the node's own files", path.display())))
             }
-            (_, Some(path)) => Ok(Some(source(false, measure_bytes(path)))),
+            (measured, Some(path)) => {
+                let may_be_written = has_node && candidate.has_running_pod && self.may_have_pods();
+                let obstacle = may_be_written.then(|| {
+                    let reason = measured.map_or_else(
+                        |error| format!("{error:#}"),
+                        |_| "it has no such volume".to_owned(),
+                    );
+                    format!("its node cannot pause its pods: {reason}")
+                });
+                Ok(Some(source(false, measure_bytes(path)).with_obstacle(obstacle)))
+            }
+            (_, None) if matches!(candidate.origin, Origin::Guessed(_)) => {
+                self.unsupported.push(format!("{} (no pod tells which node has it)", volume.claim));
+                Ok(None)
+            }
             _ if is_offered => Err(format!(
                 "{volume} is not taken over from a deleted node yet; see `kubectl describe node {}`",
                 volume.node
@@ -265,6 +301,12 @@ impl Plan {
             (Ok(_), None) => Err(format!("{volume} has no directory")),
             (Err(error), None) => Err(gap(volume, &error)),
         }
+    }
+
+    /// Pods outlive a cluster that was killed.
+    fn may_have_pods(&self) -> bool {
+        self.streams.is_some()
+            || Shim::all().iter().any(|shim| shim.sandbox.starts_with(&self.data_dir))
     }
 
     fn measure(&mut self, volume: &Provisioned) -> anyhow::Result<Measurement> {
@@ -281,11 +323,10 @@ impl Plan {
     }
 
     fn add(&mut self, source: Source, candidate: &Candidate<'_>, place: Place) {
-        if let Some(Setback::Flawed(reason)) = &source.setback {
-            self.gaps.push(reason.clone());
+        self.inventory.saved.insert(candidate.uid.clone());
+        if let Some(Setback::Flawed(flaw)) = &source.setback {
+            self.gaps.push(flaw.reason.clone());
             self.inventory.lacking.insert(candidate.uid.clone());
-        } else {
-            self.inventory.saved.insert(candidate.uid.clone());
         }
         if !place.is_managed {
             let Provisioned { directory, node, claim, .. } = source.volume.clone();
@@ -334,7 +375,7 @@ impl Plan {
         let mut setbacks = Setbacks::default();
         let mut sum = 0;
         for Source { volume, bytes, .. } in sources {
-            sum += bytes;
+            sum = bytes.saturating_add(sum);
             if let Err(error) = require(sum) {
                 let reason = format!("{volume} is not saved, since {error}");
                 setbacks.0.insert(volume.directory.clone(), Setback::Failed(reason));
@@ -351,4 +392,12 @@ impl Plan {
 
 pub(super) fn gap(volume: &Provisioned, error: &anyhow::Error) -> String {
     format!("{volume} cannot be read: {error:#}")
+}
+
+pub(super) fn unpaused(volume: &Provisioned, cause: &str) -> Flaw {
+    Flaw {
+        reason: format!("{volume} is not saved as of one instant, because {cause}"),
+        skips_hooks: false,
+        skips_pause: true,
+    }
 }

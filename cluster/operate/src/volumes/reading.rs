@@ -8,8 +8,8 @@ use kubelet_lite::volume::transfer::{self, Archive, Consistency, Owner, VOLUME};
 use local::data_dir::VOLUMES;
 
 use super::hook::Hooks;
-use super::plan::{STOPPED, Source, gap};
-use super::setbacks::Setback;
+use super::plan::{STOPPED, Source, gap, unpaused};
+use super::setbacks::{Flaw, Setback};
 use super::{Plan, Provisioned, Setbacks, thaw};
 use crate::backup::manifest::{DATA, NODES};
 
@@ -40,13 +40,7 @@ impl Plan {
             for (number, source) in batch.sources.iter().enumerate() {
                 let setback = match &outcome {
                     Ok(found) => after_reading(source, found[number]),
-                    Err(Failure::Hook(error)) => Some(Setback::Flawed(format!(
-                        "{} is saved without hooks: {error:#}",
-                        source.volume
-                    ))),
-                    Err(Failure::Reading(error)) => {
-                        Some(Setback::Failed(gap(&source.volume, error)))
-                    }
+                    Err(failure) => Some(after_failure(source, failure)),
                 };
                 setbacks
                     .0
@@ -79,7 +73,7 @@ impl Plan {
             };
             let batch = batches.entry(key).or_insert(Batch { sources: Vec::new(), pods });
             batch.sources.push(source);
-            if matches!(source.setback, Some(Setback::Flawed(_))) {
+            if source.flaw().skips_hooks {
                 batch.pods = &[];
             }
         }
@@ -103,24 +97,34 @@ impl Plan {
         let streams = self.streams.as_ref().context(STOPPED).map_err(Failure::Reading)?;
         let volumes: Vec<&Provisioned> =
             batch.sources.iter().map(|source| &source.volume).collect();
-        let has_changed = batch.sources.iter().any(|source| source.setback.is_some());
-        let mut stream = tar::Archive::new(
-            streams.download(&volumes, if has_changed { "save?copy=true" } else { "save" }),
-        );
-        let mut entries = stream.entries().map_err(|error| Failure::Reading(error.into()))?;
-        // The post hooks need not wait for the transfer.
-        self.between_hooks(batch, || Ok(transfer::await_copy(&mut entries)?))?;
-        let mut add = |source: &&Source| {
-            let place = place_of(source);
-            transfer::read(&mut entries, |entry| {
-                archive.add_moved(entry, Path::new(VOLUME), &place)
-            })
+        let skips_pause = batch.sources.iter().any(|source| source.flaw().skips_pause);
+        let verb = if skips_pause {
+            "save?copy=false"
+        } else if batch.sources.iter().any(|source| source.setback.is_some()) {
+            "save?copy=true"
+        } else {
+            "save"
         };
-        batch
-            .sources
-            .iter()
-            .map(|source| add(source).map_err(|error| Failure::Reading(error.into())))
-            .collect()
+        let mut stream = tar::Archive::new(streams.download(&volumes, verb));
+        let mut entries = stream.entries().map_err(|error| Failure::Reading(error.into()))?;
+        let mut receive = |entries: &mut tar::Entries<'_, _>| {
+            let add = |source: &&Source| {
+                let place = place_of(source);
+                Ok(transfer::read(entries, |entry| {
+                    archive.add_moved(entry, Path::new(VOLUME), &place)
+                })?)
+            };
+            batch.sources.iter().map(add).collect::<anyhow::Result<Vec<Consistency>>>()
+        };
+        if skips_pause {
+            return self.between_hooks(batch, || {
+                transfer::await_copy(&mut entries)?;
+                receive(&mut entries)
+            });
+        }
+        // The post hooks need not wait for the transfer of a copy.
+        self.between_hooks(batch, || Ok(transfer::await_copy(&mut entries)?))?;
+        receive(&mut entries).map_err(Failure::Reading)
     }
 
     fn between_hooks<T>(
@@ -151,17 +155,30 @@ fn place_of(source: &Source) -> PathBuf {
 }
 
 fn after_reading(source: &Source, consistency: Consistency) -> Option<Setback> {
-    let cause = if source.is_streamed {
-        "something that is no pod of its node writes to it"
-    } else {
-        "its node cannot pause its pods; see `coracle status`, and that the node has room for a copy"
-    };
     match (consistency, &source.setback) {
         (Consistency::OneInstant, _) | (_, Some(Setback::Flawed(_) | Setback::Failed(_))) => None,
         (Consistency::Changed, None) => Some(Setback::Changed),
-        (Consistency::Changed, Some(Setback::Changed)) => Some(Setback::Flawed(format!(
-            "{} is not saved as of one instant, because {cause}",
-            source.volume
+        (Consistency::Changed, Some(Setback::Changed)) => Some(Setback::Flawed(unpaused(
+            &source.volume,
+            "something that is no pod of its node writes to it",
         ))),
+    }
+}
+
+fn after_failure(source: &Source, failure: &Failure) -> Setback {
+    let Source { volume, is_streamed, .. } = source;
+    let former = source.flaw();
+    match failure {
+        Failure::Hook(error) => {
+            let own = format!("{volume} is saved without hooks: {error:#}");
+            let reason = if former.skips_pause { format!("{}; {own}", former.reason) } else { own };
+            Setback::Flawed(Flaw { reason, skips_hooks: true, ..former })
+        }
+        // The copy may have failed. If it was the node, the next plan finds that.
+        Failure::Reading(error) if *is_streamed && !former.skips_pause => Setback::Flawed(Flaw {
+            skips_hooks: former.skips_hooks,
+            ..unpaused(volume, &format!("{error:#}"))
+        }),
+        Failure::Reading(error) => Setback::Failed(gap(volume, error)),
     }
 }

@@ -7,16 +7,24 @@ use std::fmt;
 pub(super) enum Setback {
     /// It was read as if nobody wrote to it, and somebody did. The next attempt has it copied.
     Changed,
-    /// It is saved as it is, without hooks, and the backup is incomplete for this reason.
-    Flawed(String),
+    /// It is saved, and the backup is incomplete all the same.
+    Flawed(Flaw),
     /// It is left out, and the backup is incomplete for this reason.
     Failed(String),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Flaw {
+    pub reason: String,
+    pub skips_hooks: bool,
+    /// True if it is read while its pods run.
+    pub skips_pause: bool,
 }
 
 /// The error of an attempt that can be repeated, by the names of the volumes' directories.
 ///
 /// A backup begins with its manifest, which has to name all that it lacks. So a volume that fails halfway ends the attempt.
-/// Each attempt moves a volume further down [`Setback`], so they come to an end.
+/// Each attempt moves a volume further down [`Setback`], or skips more for it, so they come to an end.
 #[derive(Clone, Debug, Default, thiserror::Error)]
 pub struct Setbacks(pub(super) BTreeMap<String, Setback>);
 
@@ -30,7 +38,7 @@ impl fmt::Display for Setbacks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let describe = |(name, setback): (&String, &Setback)| match setback {
             Setback::Changed => format!("{name} has changed while it was read"),
-            Setback::Flawed(reason) | Setback::Failed(reason) => reason.clone(),
+            Setback::Flawed(Flaw { reason, .. }) | Setback::Failed(reason) => reason.clone(),
         };
         f.write_str(&self.0.iter().map(describe).collect::<Vec<_>>().join("; "))
     }

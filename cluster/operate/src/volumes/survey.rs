@@ -1,10 +1,11 @@
 //! The volumes of a snapshot, and whether a backup is to have them. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use client::light::{Claim, Pod, Volume};
 use kubelet_lite::volume::transfer::HOST_PATH_PREFIX;
+use objects::fields::text;
 use objects::local_volume::{HOLLOW, PROVISIONED_BY, pinned_node};
 use serde::Deserialize;
 use serde_json::Value;
@@ -34,6 +35,7 @@ pub struct Candidate<'a> {
     pub uid: String,
     pub origin: Origin,
     pub is_excluded: bool,
+    pub has_running_pod: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -41,8 +43,15 @@ pub enum Origin {
     Provisioner,
     /// The object's path on the node that its affinity names.
     Pinned(PathBuf),
-    /// The object's path on a node that may have used it.
+    /// The object's path on a node where a pod uses it, or would make it.
     HostPath(PathBuf),
+    /// The object's path on this host's node, since nothing names another.
+    Guessed(PathBuf),
+}
+
+struct User {
+    node: Option<String>,
+    is_running: bool,
 }
 
 #[derive(Default)]
@@ -79,6 +88,7 @@ impl Survey {
     /// `own_node` stands in for the node of a `hostPath` that has neither a pod nor an affinity.
     pub fn classify(&self, own_node: &str) -> anyhow::Result<Findings<'_>> {
         let mut findings = Findings::default();
+        let users = self.users();
         for object in &self.volumes {
             let typed = Volume::deserialize(object)?;
             let claim = typed
@@ -89,12 +99,15 @@ impl Survey {
             let claim = claim.unwrap_or_default();
             let is_excluded = self.excluded.contains(&claim);
             let uid = typed.metadata.uid.clone().unwrap_or_default();
+            let users = users.get(&claim).map_or(&[][..], Vec::as_slice);
+            let has_running_pod = users.iter().any(|user| user.is_running);
             let candidate = |volume, origin| Candidate {
                 volume,
                 object,
                 uid: uid.clone(),
                 origin,
                 is_excluded,
+                has_running_pod,
             };
             if let Some(volume) = Provisioned::of(object) {
                 findings.candidates.push(candidate(volume, Origin::Provisioner));
@@ -108,7 +121,10 @@ impl Survey {
             {
                 continue;
             }
-            let Some(path) = typed.path().filter(|_| typed.spec.volume_mode != "Block") else {
+            let kind = text(object, "spec.hostPath.type");
+            let is_directory = typed.spec.volume_mode != "Block"
+                && matches!(kind, "" | "Directory" | "DirectoryOrCreate");
+            let Some(path) = typed.path().filter(|_| is_directory) else {
                 let driver = typed
                     .spec
                     .csi
@@ -118,16 +134,20 @@ impl Survey {
                 continue;
             };
             let pinned = pinned_node(object);
-            let mut nodes =
-                pinned.map_or_else(|| self.nodes_using(&claim), |node| [node.to_owned()].into());
-            if nodes.is_empty() {
+            let used: BTreeSet<String> =
+                users.iter().filter_map(|user| user.node.clone()).collect();
+            let mut nodes = pinned.map_or(used, |node| [node.to_owned()].into());
+            let origin = if nodes.is_empty() {
                 nodes.extend(self.nodes.get(own_node).cloned());
-                if nodes != self.nodes {
-                    findings
-                        .unsupported
-                        .push(format!("{claim} (no pod tells which other node has it)"));
+                if nodes.is_empty() {
+                    findings.unsupported.push(format!("{claim} (no pod tells which node has it)"));
                 }
-            }
+                Origin::Guessed
+            } else if pinned.is_some() && kind != "DirectoryOrCreate" {
+                Origin::Pinned
+            } else {
+                Origin::HostPath
+            };
             for node in nodes {
                 let directory = format!(
                     "{HOST_PATH_PREFIX}{}_{node}",
@@ -140,24 +160,26 @@ impl Survey {
                     claim: claim.clone(),
                     is_bound: true,
                 };
-                let origin = if pinned.is_some() {
-                    Origin::Pinned(path.into())
-                } else {
-                    Origin::HostPath(path.into())
-                };
-                findings.candidates.push(candidate(volume, origin));
+                findings.candidates.push(candidate(volume, origin(path.into())));
             }
         }
         Ok(findings)
     }
 
-    fn nodes_using(&self, claim: &str) -> BTreeSet<String> {
-        let users = self.pods.iter().filter(|pod| claims_of(pod).contains(claim));
+    /// The pods of each claim.
+    fn users(&self) -> BTreeMap<String, Vec<User>> {
+        let mut users: BTreeMap<String, Vec<User>> = BTreeMap::new();
+        for object in &self.pods {
+            let Ok(pod) = Pod::deserialize(object) else { continue };
+            for claim in claims_of(object) {
+                let node = pod.spec.node_name.as_deref().map(str::to_owned);
+                users
+                    .entry(claim)
+                    .or_default()
+                    .push(User { node, is_running: text(object, "status.phase") == "Running" });
+            }
+        }
         users
-            .filter_map(|pod| {
-                Some(Pod::deserialize(pod).ok()?.spec.node_name.as_deref()?.to_owned())
-            })
-            .collect()
     }
 }
 
@@ -188,13 +210,7 @@ mod tests {
             ("used", json!({"hostPath": path}), "Bound", "pv_v_b pv_v_c", ""),
             ("used", json!({"hostPath": path}), "Released", "", ""),
             ("idle", json!({"local": path, "nodeAffinity": on_b}), "Bound", "pv_v_b", ""),
-            (
-                "idle",
-                json!({"hostPath": path}),
-                "Bound",
-                "pv_v_a",
-                "n/idle (no pod tells which other node has it)",
-            ),
+            ("idle", json!({"hostPath": path}), "Bound", "pv_v_a", ""),
             ("idle", json!({"csi": {"driver": "ebs"}}), "Bound", "", "n/idle (ebs)"),
             (
                 "idle",

@@ -40,6 +40,8 @@ const MEMBERS: &str = "members";
 /// A blob that is being written.
 const PARTIAL: &str = "partial";
 const WRITE_BYTES: usize = 256 << 10;
+/// A blob leaves this much free, or a twentieth of a smaller disk.
+const RESERVE_BYTES: u64 = 512 << 20;
 
 /// The links of the cluster's store at `root`, as a store that has only blobs.
 pub(super) fn within(root: &Path, shared: Option<&Store>) -> Store {
@@ -92,7 +94,7 @@ impl Store {
     fn with_replaced(&self) -> Result<Vec<Self>, Error> {
         let replaced = replaced_stores(self.root())?.into_iter();
         let replaced = replaced.map(|root| Self::for_cluster(root, self.shared.clone()));
-        Ok(replaced.chain([self.clone()]).collect())
+        Ok([self.clone()].into_iter().chain(replaced).collect())
     }
 
     /// Removes the links that no image and no container needs, and holds the layers of the others. The caller must not
@@ -132,6 +134,13 @@ impl<'a> Links<'a> {
     fn lock(cluster: &'a Store) -> Result<Self, Error> {
         let linked = cluster.linked.as_deref().expect("it is a cluster's store");
         let blobs = linked.root().join(BLOBS);
+        // A pod with a `hostPath` may have put it there, and this process removes what it finds behind it.
+        let holds = linked.root().join(HOLDS);
+        if let Some(link) =
+            blobs.ancestors().take(3).chain([&*holds]).find(|path| path.is_symlink())
+        {
+            return Err(Error::io("open", link)(io::Error::other("it is a link; remove it")));
+        }
         fs::create_dir_all(&blobs).map_err(Error::io("create", &blobs))?;
         Ok(Self { cluster, linked, _lock: linked.lock()? })
     }
@@ -217,7 +226,9 @@ impl<'a> Links<'a> {
 
     fn write_blob(&self, digest: &str, mut content: Blob) -> Result<(), Error> {
         let partial = self.linked.root().join(PARTIAL);
-        let written = File::create(&partial).and_then(|created| {
+        let written = require_room(self.linked.root(), content.length).and_then(|()| {
+            file::remove(&partial, Survives::ProcessCrash)?;
+            let created = File::create_new(&partial)?;
             let mut output = BufWriter::with_capacity(WRITE_BYTES, created);
             io::copy(&mut content, &mut output)?;
             output.into_inner()?.sync_all()
@@ -229,6 +240,16 @@ impl<'a> Links<'a> {
         }
         fs::rename(&partial, self.linked.blob_path(digest)?).map_err(Error::io("move", &partial))
     }
+}
+
+/// The cluster's store may lie on the same disk.
+fn require_room(directory: &Path, bytes: u64) -> io::Result<()> {
+    let disk = rustix::fs::statvfs(directory)?;
+    let reserve = RESERVE_BYTES.min(disk.f_blocks * disk.f_frsize / 20);
+    if disk.f_bavail * disk.f_frsize < bytes.saturating_add(reserve) {
+        return Err(rustix::io::Errno::NOSPC.into());
+    }
+    Ok(())
 }
 
 /// Makes `link` a hard link to the empty file `mark`, which is created if need be. In a copy of a cluster, `link` is a

@@ -4,6 +4,7 @@
 //! them in `clusters/<hash>`, as a symbolic link to each one's store.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use base::file;
@@ -79,10 +80,24 @@ impl Store {
 
     /// Removes the cluster with the store at `root` from the register of this shared store.
     pub fn forget(&self, root: &Path) -> Result<(), Error> {
+        self.entry_of(root)?.map_or(Ok(()), |entry| remove_file(&entry))
+    }
+
+    /// A new cluster at `root` shows that the one of that entry has vanished.
+    pub(super) fn note_successor(&self, root: &Path) -> Result<(), Error> {
+        let Some(entry) = self.entry_of(root)?.filter(|entry| entry.is_symlink()) else {
+            return Ok(());
+        };
+        let former = entry.with_extension("former");
+        remove_file(&former)?;
+        symlink(root.join("former/images"), &former).map_err(Error::io("create", &former))?;
+        remove_file(&entry)
+    }
+
+    fn entry_of(&self, root: &Path) -> Result<Option<PathBuf>, Error> {
         let root = file::optional(root.canonicalize()).map_err(Error::io("open", root))?;
-        let Some(root) = root else { return Ok(()) };
-        let name = short_hash(root.as_os_str().as_encoded_bytes());
-        remove_file(&self.root().join(CLUSTERS).join(name))
+        let name = root.map(|root| short_hash(root.as_os_str().as_encoded_bytes()));
+        Ok(name.map(|name| self.root().join(CLUSTERS).join(name)))
     }
 }
 

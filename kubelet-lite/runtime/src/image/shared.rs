@@ -84,6 +84,9 @@ impl Store {
         let lock = shared.lock()?;
         self.join(shared, &lock)?;
         let link = self.root().with_file_name(LINK);
+        if !link.is_symlink() {
+            shared.note_successor(self.root())?;
+        }
         // One that is there leads nowhere, as after a copy to another host.
         remove_file(&link)?;
         symlink(shared.root(), &link).map_err(Error::io("create", &link))?;

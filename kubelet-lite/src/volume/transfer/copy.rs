@@ -169,7 +169,7 @@ impl Spool {
             };
             self.end += capacity;
         }
-        let age = jiff::Timestamp::now().as_second().saturating_sub(version.changed_seconds);
+        let age = mapped.read_at.saturating_sub(version.changed_seconds);
         region.version = (age > SETTLING_SECONDS && !is_mapped).then_some(*version);
         region.place.size = if self.cloned_device == Some(id.device) {
             self.clone_into(&region, opened, heartbeat)?

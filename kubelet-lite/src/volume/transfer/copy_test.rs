@@ -13,7 +13,7 @@ use super::{Archive, Consistency, Room, VOLUME};
 use crate::pause::MappedFiles;
 
 fn update(copy: &mut VolumeCopy) -> io::Result<()> {
-    copy.update(&MappedFiles::Inodes([].into()), &mut || Ok(()))
+    copy.update(&MappedFiles::new(Some([].into())), &mut || Ok(()))
 }
 
 fn assert_same(copy: VolumeCopy, volume: &Path) -> io::Result<()> {
@@ -92,12 +92,12 @@ fn a_settled_file_is_read_again_only_if_it_is_mapped() -> io::Result<()> {
         })?;
         io::Result::Ok(steps)
     };
-    let first = count_steps(MappedFiles::Inodes([].into()))?;
-    let idle = count_steps(MappedFiles::Inodes([].into()))?;
+    let first = count_steps(MappedFiles::new(Some([].into())))?;
+    let idle = count_steps(MappedFiles::new(Some([].into())))?;
     assert!(idle < first);
-    assert_eq!(count_steps(MappedFiles::Inodes([written.ino()].into()))?, idle + 1);
+    assert_eq!(count_steps(MappedFiles::new(Some([written.ino()].into())))?, idle + 1);
     // It may have been written to and unmapped since.
-    assert_eq!(count_steps(MappedFiles::Inodes([].into()))?, idle + 1);
-    assert_eq!(count_steps(MappedFiles::Inodes([].into()))?, idle);
+    assert_eq!(count_steps(MappedFiles::new(Some([].into())))?, idle + 1);
+    assert_eq!(count_steps(MappedFiles::new(Some([].into())))?, idle);
     Ok(())
 }

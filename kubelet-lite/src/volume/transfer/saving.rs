@@ -34,12 +34,16 @@ pub(crate) enum Method {
     /// Volumes that no pod can write to are read where they lie.
     CopyIfInUse,
     Copy,
+    /// Pods are not paused, so the files are of no single instant.
+    Read,
 }
 
-#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Measurement {
     pub content: Content,
     pub bytes: u64,
+    /// The reason for which it cannot be saved as of one instant, as far as that shows beforehand.
+    pub obstacle: Option<String>,
 }
 
 /// The bytes of a tree on its disk, or fewer if counting them takes too long.
@@ -53,18 +57,17 @@ pub fn measure_bytes(path: &Path) -> u64 {
     sum
 }
 
-/// Fails if the volume cannot be saved, as far as that shows beforehand.
 pub(crate) fn measure(node: &NodeHandle, directory: &Directory) -> io::Result<Measurement> {
     let content = directory.content()?;
     if content == Content::Missing {
-        return Ok(Measurement { content, bytes: 0 });
+        return Ok(Measurement { content, bytes: 0, obstacle: None });
     }
     let data = data_of(node, directory)?;
     let bytes = measure_bytes(&data);
-    if !Writers::find(node, std::slice::from_ref(&data))?.is_empty() {
-        find_room(node, directory, bytes)?;
-    }
-    Ok(Measurement { content, bytes })
+    let checked = Writers::find(node, &[data]).and_then(|writers| {
+        if writers.is_empty() { Ok(()) } else { find_room(node, directory, bytes).map(drop) }
+    });
+    Ok(Measurement { content, bytes, obstacle: checked.err().map(|error| error.to_string()) })
 }
 
 /// Writes the stream of volumes that are all of the same instant.
@@ -87,7 +90,9 @@ fn add_volumes(
 ) -> io::Result<()> {
     let paths = directories.iter().map(|directory| data_of(node, directory));
     let paths = paths.collect::<io::Result<Vec<PathBuf>>>()?;
-    if method == Method::CopyIfInUse && Writers::find(node, &paths)?.is_empty() {
+    if method == Method::Read
+        || method == Method::CopyIfInUse && Writers::find(node, &paths)?.is_empty()
+    {
         archive.add_text(COPIED, "")?;
         return paths.iter().try_for_each(|path| {
             let consistency = archive.add_idle(path, Path::new(VOLUME))?;
@@ -148,7 +153,7 @@ fn catch_up(pause: Pause, copies: &mut [VolumeCopy]) -> io::Result<Consistency> 
             is_current &= copy.is_current(&mut heartbeat)?;
         }
         if is_current {
-            return Ok(Consistency::OneInstant);
+            return heartbeat().map(|()| Consistency::OneInstant);
         }
     }
     Ok(Consistency::Changed)
@@ -182,7 +187,7 @@ fn find_room(node: &NodeHandle, directory: &Directory, bytes: u64) -> io::Result
     check(directory.parent()).or_else(|error| {
         let room = others.into_iter().find_map(|place| check(place).ok());
         room.ok_or_else(|| {
-            io::Error::new(error.kind(), format!("its node cannot copy it, since {error}"))
+            io::Error::new(error.kind(), format!("its node cannot copy it: {error}"))
         })
     })
 }

@@ -20,7 +20,7 @@ KEEP = 2
 
 
 def back_up(world: World) -> None:
-    backup = world.back_up(*world.dice.choice([(), ("--volumes",)]))
+    backup = world.back_up(*world.dice.choice([("--no-volumes",), ()]))
     world.machine.coracle("backup", "verify", backup.file)
 
 
@@ -29,7 +29,7 @@ def back_up_stopped(world: World) -> None:
     if world.shape.is_isolated and world.shape.control_planes > 1:
         world.original.first.refuses("backup", "refused.tar.gz", saying="control planes")
     else:
-        world.back_up("--volumes")
+        world.back_up()
     world.original.start()
 
 
@@ -44,7 +44,8 @@ def extend_line(world: World) -> None:
 
 
 def back_up_to_line(world: World, cluster: Cluster) -> None:
-    cluster.coracle("backup", f"--repository={world.repository}", f"--keep={KEEP}")
+    # A copy may lack its volumes.
+    cluster.coracle("backup", f"--repository={world.repository}", f"--keep={KEEP}", "--no-volumes")
     listed = _listed(world, world.repository)
     cluster.line = [*cluster.line, max(listed)][-KEEP:]
     condemn("after a backup", judge_repository([world.original.line, world.copy.line, *world.ended_lines], listed))
@@ -78,7 +79,7 @@ def back_up_on_schedule(world: World) -> None:
     place = world.machine.home / world.machine.unique("scheduled")
     repository = place / original.first.host.name
     original.first.end_process(signal.SIGTERM)
-    original.launch([original.first], "--backup-schedule=* * * * *", f"--backup-repository={place}", "--backup-volumes")
+    original.launch([original.first], "--backup-schedule=* * * * *", f"--backup-repository={place}")
     until("a scheduled backup", lambda: any(repository.glob("backups/[0-9]*")) and _listed(world, repository))
     original.first.end_process(signal.SIGTERM)
     original.start()
@@ -96,13 +97,13 @@ def drill(world: World) -> None:
 
 
 def drill_without_volumes(world: World) -> None:
-    world.back_up()
+    world.back_up("--no-volumes")
     drill(world)
     await_mount_failure(world.copy)
 
 
 def relocate(world: World) -> None:
-    backup = world.back_up("--volumes")
+    backup = world.back_up()
     world.original = world.succeed(world.original, backup.model)
     world.original.restore(backup.file)
     world.original.first.leave_notes()

@@ -73,5 +73,5 @@ def stop_node(world: World) -> None:
 
 def pause_node(world: World) -> None:
     world.original.coracle("node", "pause", world.shape.node)
-    world.back_up("--volumes")
+    world.back_up()
     world.original.coracle("node", "resume", world.shape.node)

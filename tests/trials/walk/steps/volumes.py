@@ -28,7 +28,7 @@ def clone(world: World) -> None:
 
 def lose_volume(world: World) -> None:
     original = world.original
-    backup = world.back_up("--volumes")
+    backup = world.back_up()
     original.stop()
     (volume,) = original.first.path.glob("volumes/pvc-*")
     shutil.rmtree(volume)
@@ -42,7 +42,7 @@ def lose_volume(world: World) -> None:
 
 def supply_volume(world: World) -> None:
     """The copy gets the original's volume if it lacks its own, which otherwise stays as it is."""
-    backup = world.back_up("--volumes")
+    backup = world.back_up()
     world.copy.coracle("restore", backup.file, "--volumes")
     if world.copy.model.rows is None:
         world.copy.expect(rows=backup.model.rows)
