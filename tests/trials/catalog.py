@@ -62,6 +62,8 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
     tested, checker, cluster = f"--binary={binary}", binary.with_name("robustness"), (*LAB, "kubectl")
     suite = (HERE / "conformance/run", tested, f"--peers={peers}", "--timeout=5h")
     availability = (HERE / "availability/run", tested, f"--checker={checker}")
+    backups = (HERE / "backups/run", tested)
+    databases = (*cluster, "busybox", "cc", "pg_config", "sqlite3")
     return [
         Trial("conformance", [*suite, f"--out={logs}/conformance"], SUITE),
         Trial("isolated", [*suite, "--isolated", "--nodes=3", f"--out={logs}/isolated"], SUITE),
@@ -100,6 +102,8 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         Trial("releases-parts", [HERE / "operations/releases"], [*cluster, "jq"], probe=missing_previous_release),
         Trial("services", [HERE / "operations/services"], [*cluster, "/lib/systemd/systemd"]),
         Trial("bucket", [HERE / "operations/bucket"], [*cluster, "weed"]),
+        Trial("backups", [*backups, f"--logs={logs}/backups"], databases),
+        Trial("backups-large", [*backups, "--large", f"--logs={logs}/backups-large"], databases),
         Trial(
             "registries",
             [HERE / "registries/run", binary],
