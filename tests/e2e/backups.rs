@@ -21,7 +21,8 @@ coracle up -d --runtime none --apply one --apply two/a.yaml --admission-control-
   --audit-policy-file audit.yaml --audit-log-path /var/lib/coracle/audit/audit.log \
   --kube-apiserver-arg encryption-provider-config=keys.yaml"#;
 
-/// A shell whose commands mean the default cluster, restored from an earlier release's backup.
+/// A shell whose commands mean the default cluster, restored from an earlier release's backup. Its further nodes have
+/// claims on the host's `/tmp`, which no test should save.
 fn restored() -> Shell {
     let shell = Shell::new().with_data_dir("/var/lib/coracle");
     shell.ok(&format!("cp {RELEASED}/backup-b05d2b5.tar.gz old; coracle restore old"));
@@ -54,12 +55,15 @@ fn a_backup_holds_the_files_of_its_settings_and_those_that_they_name() {
 #[test]
 fn a_backup_whose_keys_do_not_fit_is_neither_saved_nor_intact() {
     let shell = restored();
-    shell.ok("coracle backup --repository series");
+    shell.ok("coracle backup --no-volumes --repository series");
     let before = shell.ok("ls series/backups");
     shell.ok(&format!("{KEYS}; keys secrets >$CORACLE_DATA_DIR/pki/encryption.yaml"));
-    shell.refuses("coracle backup --repository series --keep 1", "decrypts /registry/secrets/");
+    shell.refuses(
+        "coracle backup --no-volumes --repository series --keep 1",
+        "decrypts /registry/secrets/",
+    );
     assert_eq!(shell.ok("ls series/backups"), before);
-    shell.ok("coracle backup --repository series --keep 1 --allow-incomplete");
+    shell.ok("coracle backup --no-volumes --repository series --keep 1 --allow-incomplete");
     assert_eq!(shell.ok("ls series/backups | head -n -1"), before);
     shell.refuses("coracle restore --repository series --force", "--allow-incomplete");
     shell.ok("coracle restore --repository series --force --allow-incomplete");
@@ -82,7 +86,7 @@ fn files_at_default_places_are_held() {
     let shell = restored();
     let script = "mkdir -p etc/coracle etc/rancher/k3s; mount --bind etc /etc; echo A=b >/etc/coracle/up.env
         cp $CORACLE_DATA_DIR/pki/ca.crt /etc/rancher/k3s; echo 'configs: {a.example: {tls: {ca_file: ca.crt}}}' >/etc/rancher/k3s/registries.yaml
-        coracle backup new; rm -r etc/*; coracle restore new --data-dir there 2>&1";
+        coracle backup new --no-volumes; rm -r etc/*; coracle restore new --data-dir there 2>&1";
     std::fs::write(shell.home().join("script"), script).expect("writable");
     let said = shell.ok("unshare --mount bash -e script");
     assert!(said.contains("/etc/coracle/up.env") && said.contains("--private-registry="), "{said}");
@@ -104,7 +108,7 @@ fn earlier_backups_open_and_their_repository_keeps_its_history() {
     }
     shell
         .refuses("coracle backup --repository series --keep 1 --data-dir other", "another cluster");
-    shell.ok("coracle backup --repository series --data-dir own");
+    shell.ok("coracle backup --no-volumes --repository series --data-dir own");
     let said = shell.ok("coproc { exec coracle backup --repository series --keep 1 --every 1h --data-dir own 2>&1; }
         grep -m 1 -E 'due|saved|failed' <&${COPROC[0]}; kill $!");
     assert!(said.contains("is due in 5"), "{said}");
@@ -171,7 +175,9 @@ fn disks_and_files_of_others_stay() {
         shell.refuses("coracle restore old --force", "file system of its own");
         assert_eq!(shell.ok(&format!("cat {place}/notes; umount {place}")), "mine");
     }
-    shell.ok("coracle restore old --force; coracle backup old --volumes");
+    shell.ok(
+        "coracle restore old --force; rm $CORACLE_DATA_DIR/nodes.json; coracle backup old --allow-incomplete",
+    );
     assert_eq!(
         shell.ok("cd $CORACLE_DATA_DIR/volumes; cat notes; ls replaced-*; cat pvc-*/file"),
         "mine\npvc-later\nkept"
