@@ -60,6 +60,7 @@ EXCERPTS = {
     "streams": Excerpt({"streams": {}}, UPSTREAM),
     "ports": Excerpt({"ports": {}}, ("nginx", "nginx")),
     "egress": Excerpt({"egress": {}}, ("slirp4netns", "slirp4netns")),
+    "backups": Excerpt({"backups": {}}, ("restic", "restic")),
     "test-clusters": Excerpt(
         {
             "test-clusters": {

@@ -28,6 +28,7 @@ VERSION_FLAGS = {
     "coredns": "--version",
     "kubectl": "version --client",
     "nginx": "-v",
+    "restic": "version",
     "slirp4netns": "--version",
 }
 

@@ -9,7 +9,7 @@ from multiprocessing.connection import Connection
 
 from lab.api import ERRORS
 
-from . import api_clients, footprint, images, instruments, pods, services, soak, store, traffic
+from . import api_clients, backups, footprint, images, instruments, pods, services, soak, store, traffic
 from .results import Outcome
 from .setup import Setup, Unavailable
 
@@ -22,6 +22,7 @@ ROWS: dict[str, Callable[[Setup], Outcome]] = {
     "streams": traffic.streams,
     "ports": traffic.ports,
     "egress": traffic.egress,
+    "backups": backups.backups,
     "server-loss": instruments.server_loss,
     "clients": api_clients.clients,
     "growth": api_clients.growth,
